@@ -18,7 +18,7 @@ const SUSPICIOUS_HANDOVERS = 3;
 const CRASH_ADVICE =
   '. If the process is stopping after an uncaught error, it must call stop({ crashed: true }), or the crash counts as a deploy';
 
-const ENDINGS: Partial<Record<ScheduleAttempt['result'], string>> = {
+const ENDINGS: Partial<Record<(Run | ScheduleAttempt)['result'], string>> = {
   failed: 'failed',
   timedOut: 'timed out',
   interrupted: 'was interrupted',

@@ -6,6 +6,7 @@ import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
+import type { LeaseAddress } from '../../../src/replicas/kubernetes/api.js';
 import { errorOf } from '../../../src/replicas/kubernetes/errors.js';
 
 const ignore = (): void => {};
@@ -135,7 +136,8 @@ test('a huge error is printed without its middle, so that its cause and the advi
 test('the Role in a Kubernetes error can still be applied as it is printed', () => {
   const lines = captureStderr();
   const body = { message: 'User "system:serviceaccount:shop:app" cannot get leases' };
-  const error = errorOf({ status: 403, body }, { namespace: 'shop', name: 'billing' });
+  const address = { namespace: 'shop', name: 'billing' } as LeaseAddress;
+  const error = errorOf({ status: 403, body, retryAfterMs: 0 }, address);
   new RaftNode({ ip: 'a' }).emit('error', error as RaftError);
   const yamlIn = (text = '') =>
     parseAllDocuments(text.split('\n').slice(1, -1).join('\n')).map((each) => each.toJS());
