@@ -24,6 +24,7 @@ const FAILURES: ReadonlySet<string> = new Set([
 ]);
 
 const MAY_TAKE_EFFECT = '; the command may still take effect, so check with `raftbeat state`';
+const USE_HTTPS = '; if it uses TLS, start its URL with https://';
 
 /** Fetches and decodes a node's state. @throws RaftError if the request fails */
 export async function fetchView(address: Address, clientOptions: ClientOptions): Promise<View> {
@@ -38,7 +39,7 @@ export async function fetchState(address: Address, clientOptions: ClientOptions)
     const { status, body } = await withTimeout(address, clientOptions, (signal) =>
       client.send(address.url, request, signal),
     );
-    return parse(status, body);
+    return parse(address, status, body);
   } finally {
     client.close();
   }
@@ -103,15 +104,19 @@ function withHttpsAdvice(error: unknown, tls: ClientOptions['tls']): unknown {
   const hasFlags = Object.keys(tls).length > 0;
   if (!hasFlags && errorField(error.cause, 'code') !== 'ECONNRESET') return error;
   const ignored = hasFlags ? ' (--ca, --cert and --key are otherwise ignored)' : '';
-  const message = `${error.message}; if it uses TLS, start its URL with https://${ignored}`;
-  return new RaftError(error.code, message, { cause: error });
+  return new RaftError(error.code, error.message + USE_HTTPS + ignored, { cause: error });
 }
 
-function parse(status: number, body: Buffer): unknown {
+/** A TLS proxy such as nginx answers plain HTTP with status 400, instead of hanging up. */
+export function httpsAdviceFor({ isTls }: Address, status: number | undefined): string {
+  return !isTls && status === 400 ? USE_HTTPS : '';
+}
+
+function parse(address: Address, status: number, body: Buffer): unknown {
   try {
     return JSON.parse(body.toString());
   } catch (cause) {
     const problem = describeBlocked(status) ?? `is not a raftbeat node: status ${status}`;
-    throw new RaftError('BAD_REPLY', `the server ${problem}`, { cause });
+    throw new RaftError('BAD_REPLY', `the server ${problem}${httpsAdviceFor(address, status)}`, { cause });
   }
 }

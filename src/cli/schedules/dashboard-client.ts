@@ -7,7 +7,7 @@ import { isLoopback, mediaType } from '../../transports/http/wire.js';
 import { tryParseJson } from '../../wire/parse-json.js';
 import type { SchedulesRequest } from '../../wire/schedules.js';
 import { type Address, readAddress, redactUrl } from '../address.js';
-import { httpOptions, withTimeout } from '../client.js';
+import { httpOptions, httpsAdviceFor, withTimeout } from '../client.js';
 import type { ClientOptions } from '../options.js';
 import { errorIn, lostReply } from './replies.js';
 
@@ -96,7 +96,8 @@ async function find(
     if (isFromDashboard(answer)) return { path, answer };
     answers.push(answer);
   }
-  throw new RaftError('BAD_REPLY', `${address.url} ${explain(answers, token)}`);
+  const advice = httpsAdviceFor(address, answers[0]?.status);
+  throw new RaftError('BAD_REPLY', `${address.url} ${explain(answers, token)}${advice}`);
 }
 
 async function act(address: Address, send: Send, path: string, request: SchedulesRequest): Promise<Answer> {

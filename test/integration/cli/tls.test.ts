@@ -1,4 +1,8 @@
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { RaftNode } from 'raftbeat';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
@@ -49,4 +53,23 @@ test('an https:// URL gets no such advice', async () => {
 
 test('the TLS flags do not imply HTTPS', async () => {
   expect(await raftbeat(['state', '--voters', await single({}), ...CA])).toMatchObject({ code: 0 });
+});
+
+// nginx and Go servers answer plain HTTP on a TLS port with status 400, instead of hanging up.
+test.each([
+  ['http', 400, true],
+  ['http', 502, false],
+  ['https', 400, false],
+])('a proxy that answers %s with status %i gets that advice: %s', async (scheme, status, isAdvised) => {
+  const proxy = scheme === 'http' ? createServer() : createTlsServer(TLS);
+  proxy.on('request', (_, response) => response.writeHead(status).end('<html>'));
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  cleanups.push(() => proxy[Symbol.asyncDispose]());
+  const url = `${scheme}://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  for (const command of ['state', 'schedules']) {
+    const { code, stderr } = await raftbeat([command, url, ...CA], { RAFTBEAT_UI_TOKEN: SECRET });
+    expect(code).toBe(1);
+    expect(stderr).toContain(`status ${status}`);
+    expect(stderr.includes(ADVICE)).toBe(isAdvised);
+  }
 });
