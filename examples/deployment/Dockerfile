@@ -5,15 +5,15 @@ ENV NODE_ENV=production RAFTBEAT_DATA_DIR=/data
 # A new Docker volume takes its owner from /data. A bind mount must already belong to user 1000.
 RUN install -d -o node -g node /app /data
 WORKDIR /app
+USER node
 
 # Docker reuses these layers until the copied files change. *.tgz covers packages installed from a tarball.
 # Also copy anything else that the installation reads, such as workspaces, patches or a Prisma schema.
 COPY --chown=node:node package.json package-lock.json *.tgz ./
 # Your `prepare` script is skipped, because it usually needs a development package, such as husky.
-RUN --mount=type=secret,id=npmrc,target=/root/.npmrc \
+RUN --mount=type=secret,id=npmrc,target=/home/node/.npmrc,uid=1000 \
     npm pkg delete scripts.prepare && npm ci --omit=dev && npm cache clean --force
 
 COPY --chown=node:node . .
-USER node
 # Keep the brackets, and do not use `npm start`. A shell would not pass SIGTERM on to Node.
 CMD ["node", "service.js"]

@@ -5,6 +5,7 @@ x-common: &common
   # Longer than handoverMs (5 s), so the job can finish after SIGTERM.
   stop_grace_period: 20s
   restart: always
+  init: true # reaps processes that a job leaves behind
 
 x-server: &server
   <<: *common

@@ -82,7 +82,7 @@ describe.skipIf(!hasEngine)("the deployment guide's Compose project", () => {
     const config = JSON.parse(await sh("docker image inspect --format '{{json .Config}}' billing"));
     expect(config).toMatchObject({ Cmd: ['node', 'service.js'], User: 'node' });
     expect(readFileSync(join(DIRECTORY, '.env'), 'utf8')).toMatch(/^RAFTBEAT_SECRET=\w{64}$/m);
-    await sh('docker compose exec -T witness touch /app/writable /data/writable');
+    await sh('docker compose exec -T witness touch new node_modules/new /data/new');
     const files = (await sh('docker compose exec -T witness ls -A')).split('\n');
     expect(files).toContain('service.js');
     expect(files).not.toContain('.env');
