@@ -30,7 +30,9 @@ export class TypeComparison {
   compare(before: ts.Type, after: ts.Type, direction: Direction, path: string): Breaks {
     if (before === after) return [];
     const symbol = before.aliasSymbol ?? before.getSymbol();
-    if (!this.#isOwn(symbol)) return this.#compareByKind(before, after, direction, path);
+    const isOwn = this.#isOwn(symbol);
+    // An intersection may have no symbol, but can be recursive through a method that returns `this`.
+    if (!isOwn && !before.isIntersection()) return this.#compareByKind(before, after, direction, path);
 
     const byNewType = this.#results.get(before) ?? new Map();
     const results = byNewType.get(after) ?? {};
@@ -39,7 +41,7 @@ export class TypeComparison {
       // A recursive type finds this entry, which ends the recursion.
       results[direction] = [];
       const isNamed =
-        symbol.flags & (ts.SymbolFlags.Class | ts.SymbolFlags.Interface | ts.SymbolFlags.TypeAlias);
+        isOwn && symbol.flags & (ts.SymbolFlags.Class | ts.SymbolFlags.Interface | ts.SymbolFlags.TypeAlias);
       results[direction] = [
         ...new Set(this.#compareByKind(before, after, direction, isNamed ? symbol.name : path)),
       ];
