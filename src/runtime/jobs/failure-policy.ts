@@ -18,7 +18,7 @@ export interface WatchedJob {
   readonly runningMs: number;
 }
 
-/** A runner's work, as the policy sees it. The last two members visit every schedule, so ask them last. */
+/** A runner's work, as the policy sees it. The last two members may visit every schedule, so ask them last. */
 export interface Work {
   /** Includes the closed jobs whose function has not ended. */
   readonly jobs: ReadonlySet<WatchedJob>;

@@ -109,6 +109,8 @@ export interface JobOwner {
 export interface Task {
   /** How a message refers to the task. A schedule from an older copy of raftbeat lacks it. */
   readonly subject?: string;
+  /** If true, `fault` returns null until the task calls `onActive`. */
+  readonly isIdle?: boolean;
   /** Resolves once the task is closed and the application's function has ended. */
   run(): Promise<void>;
   /** Called when leadership begins or ends, when a peer is elected, and when the answer of `mayLead` changes. */
@@ -149,4 +151,6 @@ export interface TaskHooks {
   isHandingOver(): boolean;
   /** The task must call this whenever it may have a new problem to report, such as a failure or a hang. */
   onFault(): void;
+  /** The task must call this when `isIdle` becomes false. A runner from an older copy of raftbeat lacks it. */
+  onActive?(): void;
 }

@@ -159,9 +159,7 @@ export class Runner implements Task, ActiveRunner {
    * null.
    */
   fault(): JobFault | null {
-    // Return early in the common case, because every heartbeat calls this for what may be thousands of
-    // schedules.
-    if (this.#hasTurn && this.#attempt === null) return null;
+    if (this.isIdle) return null;
     const { name, shared } = this.#schedule;
     const fault = shared.runners.get(name)?.hungFault ?? null;
     return shared.registrations.get(name) === this.#schedule ? fault : null;
@@ -174,6 +172,10 @@ export class Runner implements Task, ActiveRunner {
 
   runningAttempt(): RunningAttempt | null {
     return this.#attempt?.running ?? null;
+  }
+
+  get isIdle(): boolean {
+    return this.#hasTurn && this.#attempt === null;
   }
 
   get subject(): string {
@@ -411,6 +413,7 @@ export class Runner implements Task, ActiveRunner {
       this.#sleeper.wake();
     };
     this.#attempt = new Attempt(claim, { schedule, hooks: this.#hooks, onChange });
+    this.#hooks.onActive?.();
     this.#attempt.observe(schedule.seen.state);
     if (leader !== null && leader.fencingToken === claim.term && !this.#attempt.isCanceled)
       this.#attempt.start(leader);

@@ -167,6 +167,18 @@ describe('a background task, such as a schedule', () => {
     expect(owner.runner.faults()).toEqual([]);
   });
 
+  test.each(['ends', 'is stopped'])(
+    'makes the node avoid leadership while it hangs, until it %s',
+    async (how) => {
+      const owner = new FakeOwner();
+      const task = addTask(owner, { fault: () => ({ state: 'hung', message: 'hung' }), close() {} });
+      expect(owner.runner.shouldAvoidLeadership).toBe(true);
+      if (how === 'ends') await task.end();
+      else owner.runner.onStopped();
+      expect(owner.runner.shouldAvoidLeadership).toBe(false);
+    },
+  );
+
   test.each(['fault', 'runFault'])(
     'can report problems through %s(), up to a limit of 100 per node',
     (method) => {

@@ -1,8 +1,10 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
+import { JobRunner } from '../../../src/runtime/jobs/job-runner.js';
 import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
-import { A } from '../../support/constants.js';
-import { fail, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import { Runner } from '../../../src/schedule/running/runner.js';
+import { A, B, C } from '../../support/constants.js';
+import { fail, hang, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 import { slowTest } from '../../support/sweeps.js';
 
 test('a schedule tracks the async context only while a run is in progress', async () => {
@@ -14,6 +16,32 @@ test('a schedule tracks the async context only while a run is in progress', asyn
   await cluster.runTo(11);
   expect(run.mock.settledResults).toMatchObject([{ type: 'fulfilled' }]);
   run.mockRestore();
+});
+
+test('a registry write does not make the followers check their idle schedules', async () => {
+  const cluster = new ScheduleCluster([A, B, C]);
+  void cluster.add();
+  await cluster.runTo(12);
+  const fault = vi.spyOn(Runner.prototype, 'fault');
+  const isIdle = vi.spyOn(Runner.prototype, 'isIdle', 'get');
+  await cluster.finish(cluster.leader.node.publish('key', 1));
+  expect([fault.mock.calls, isIdle.mock.calls]).toEqual([[], []]);
+  vi.restoreAllMocks();
+});
+
+test('a follower reports a hung run to the leader, although the schedule was idle at earlier heartbeats', async () => {
+  const cluster = new ScheduleCluster([A, B, C], { handoverMs: 200 });
+  void cluster.add({ maxAttempts: 1 }, hang);
+  await cluster.runTo(5);
+  await cluster.finish(cluster.leader.node.resign());
+  await cluster.runTo(11);
+  const reports = vi.spyOn(JobRunner.prototype, 'shouldAvoidLeadership', 'get');
+  await cluster.finish(cluster.leader.node.resign());
+  await cluster.runTo(11.9);
+  expect(reports).not.toHaveReturnedWith(true);
+  await cluster.runTo(13);
+  expect(reports).toHaveReturnedWith(true);
+  reports.mockRestore();
 });
 
 slowTest(
