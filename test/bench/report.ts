@@ -9,11 +9,13 @@ export class Machine {
   report(file: string, result: object): void {
     const machine = {
       node: process.version,
+      processor: cpus()[0]?.model,
       cpus: cpus().length,
       loadBefore: this.#loadBefore,
       loadAfter: loadavg(),
     };
     const [before, after] = [machine.loadBefore[0]?.toFixed(1), machine.loadAfter[0]?.toFixed(1)];
+    console.log(`Node ${machine.node}, ${machine.processor}`);
     console.log(`${machine.cpus} cores, load ${before} before, ${after} after`);
     writeFileSync(file, `${JSON.stringify({ machine, ...result }, null, 2)}\n`);
     console.log(file);

@@ -8,12 +8,12 @@ import type { EtcdCalls } from './etcd-side.js';
 import type { Load, Order } from './load.js';
 import { RaftbeatCluster } from './raftbeat.js';
 
-const ALL_UP = ['leader', 'follower', 'leader, WebSocket', 'etcd'] as const;
+const RAFTBEAT = ['leader', 'follower', 'leader, WebSocket', 'follower, WebSocket'] as const;
+const ALL_UP = [...RAFTBEAT, 'etcd'] as const;
 const ONE_DOWN = ['leader, one down', 'etcd, one down'] as const;
-const RELEASE = ['release', 'release, WebSocket'] as const;
 
 /** Where the writers run: on a raftbeat leader, on a follower, or in an etcd client. */
-type Side = (typeof ALL_UP | typeof ONE_DOWN | typeof RELEASE)[number];
+type Side = (typeof ALL_UP | typeof ONE_DOWN)[number] | `release: ${(typeof RAFTBEAT)[number]}`;
 
 interface Variant {
   readonly side: Side;
@@ -37,10 +37,13 @@ const ONE_WRITER: readonly Variant[] = [
   { side: 'leader, one down', writers: 1, etcd: 'etcd, one down', base: 'leader' },
   { side: 'etcd, one down', writers: 1, etcd: 'etcd, one down', base: 'etcd' },
 ];
-const OF_RELEASE: readonly Variant[] = [
-  { side: 'release', writers: 1, etcd: 'etcd', base: 'leader' },
-  { side: 'release, WebSocket', writers: 1, etcd: 'etcd', base: 'leader, WebSocket' },
-];
+/** A release runs on followers too, or its clusters would get half the warm-up of the current source. */
+const OF_RELEASE: readonly Variant[] = RAFTBEAT.map((base) => ({
+  side: `release: ${base}`,
+  writers: 1,
+  etcd: 'etcd',
+  base,
+}));
 const MANY_WRITERS: readonly Variant[] = [16, 256].flatMap(allUp);
 
 /** Each phase takes a share of the time. The rest is for setup and teardown. */
@@ -81,11 +84,14 @@ export async function rounds(
     leader: (order) => http.load('leader', order),
     follower: (order) => http.load('follower', order),
     'leader, WebSocket': (order) => webSocket.load('leader', order),
+    'follower, WebSocket': (order) => webSocket.load('follower', order),
     etcd: (order) => etcd.ask('load', order),
     'leader, one down': (order) => httpDown.load('leader', order),
     'etcd, one down': (order) => etcdDown.ask('load', order),
-    release: (order) => releaseHttp.load('leader', order),
-    'release, WebSocket': (order) => releaseWebSocket.load('leader', order),
+    'release: leader': (order) => releaseHttp.load('leader', order),
+    'release: follower': (order) => releaseHttp.load('follower', order),
+    'release: leader, WebSocket': (order) => releaseWebSocket.load('leader', order),
+    'release: follower, WebSocket': (order) => releaseWebSocket.load('follower', order),
   };
   const measure = async (variants: readonly Variant[], phase: Phase): Promise<Result[]> => {
     const ms = (phase.share * seconds * 1_000) / (phase.rounds * variants.length);
