@@ -67,6 +67,11 @@ const PARTS: Readonly<Record<string, Part>> = {
     short: ['--rounds', '5', '--ticks', '3'],
   },
   burst: { programs: ['burst', 'burst/member'], needs: [], short: ['--schedules', '1000', '--rounds', '1'] },
+  'schedule-scaling': {
+    programs: ['schedule-scaling'],
+    needs: [],
+    short: ['--schedules', '10', '--rounds', '1'],
+  },
   history: { programs: ['history'], needs: [], short: ['--schedules', '1000'] },
   'record-writes': { programs: ['record-writes'], needs: [], short: ['--schedules', '25'] },
   overhead: {
