@@ -15,8 +15,7 @@ export class Machine {
       loadAfter: loadavg(),
     };
     const [before, after] = [machine.loadBefore[0]?.toFixed(1), machine.loadAfter[0]?.toFixed(1)];
-    console.log(`Node ${machine.node}, ${machine.processor}`);
-    console.log(`${machine.cpus} cores, load ${before} before, ${after} after`);
+    console.log(`${machine.cpus} cores of ${machine.processor}, load ${before} before, ${after} after`);
     writeFileSync(file, `${JSON.stringify({ machine, ...result }, null, 2)}\n`);
     console.log(file);
   }
