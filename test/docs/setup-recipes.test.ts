@@ -1,4 +1,4 @@
-// Runs the recipes of replicas.md and deployment.md that need no server.
+// Runs the recipes that need no server.
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import type { Run } from '../support/runs.js';
@@ -14,7 +14,9 @@ function start(workspace: Workspace, name: string): Run {
 
 slowTest.each([
   ['discovery', 'the leader is billing-0'],
+  ['membership', 'b is a voter'],
   ['record-contract', 'passed: '],
+  ['store-contract', 'passed: '],
 ])('the recipe %s runs to completion', async (name, output) => {
   await using workspace = await Workspace.create();
   const run = start(workspace, name);
