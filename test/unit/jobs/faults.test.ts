@@ -151,12 +151,19 @@ describe('a background task, such as a schedule', () => {
 
   function addTask(owner: FakeOwner, overrides: Partial<Task> = {}) {
     const done = gate();
+    const task: Task = {
+      run: () => done.shut,
+      update() {},
+      close: done.open,
+      fault: () => null,
+      ...overrides,
+    };
     let hooks!: TaskHooks;
     const ended = owner.runner.runTask(undefined, (given) => {
       hooks = given;
-      return { run: () => done.shut, update() {}, close: done.open, fault: () => null, ...overrides };
+      return task;
     });
-    return { hooks, end: () => Promise.all([done.open(), ended]) };
+    return { task, hooks, end: () => Promise.all([done.open(), ended]) };
   }
 
   test('can run late without causing the node to avoid leadership', async () => {
@@ -178,6 +185,23 @@ describe('a background task, such as a schedule', () => {
       expect(owner.runner.shouldAvoidLeadership).toBe(false);
     },
   );
+
+  test('is told whether the node leads when it is asked for its fault', () => {
+    const owner = new FakeOwner();
+    addTask(owner, { fault: (isLeader) => (isLeader ? null : LATE) });
+    expect(owner.runner.shouldAvoidLeadership).toBe(true);
+    owner.elect();
+    expect(owner.runner.shouldAvoidLeadership).toBe(false);
+  });
+
+  test('is skipped once it is idle, until it says that it is active', () => {
+    const owner = new FakeOwner();
+    const { task, hooks } = addTask(owner, { isIdle: true, fault: () => LATE });
+    expect(owner.runner.shouldAvoidLeadership).toBe(false);
+    Object.assign(task, { isIdle: false });
+    hooks.onActive?.();
+    expect(owner.runner.shouldAvoidLeadership).toBe(true);
+  });
 
   test.each(['fault', 'runFault'])(
     'can report problems through %s(), up to a limit of 100 per node',
