@@ -1,4 +1,5 @@
 // Keeps untrusted text, such as a job's error, from controlling a terminal or forging a log entry.
+import { withoutColors } from '../color-codes.js';
 
 /** Matches control characters, line separators, and the characters that reorder text. */
 export const UNPRINTABLE: RegExp = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]+/gu;
@@ -16,7 +17,7 @@ export function sanitize(text: string): string {
  * contain a Kubernetes Role to apply. Indented YAML stays valid, except for its `---` separator.
  */
 export function printable(text: string): string {
-  const lines = shorten(text)
+  const lines = shorten(withoutColors(text))
     .split(/[\r\n]+/)
     .map(sanitize);
   return lines.map((line, at) => (at === 0 || line === '---' ? line : `    ${line}`)).join('\n');

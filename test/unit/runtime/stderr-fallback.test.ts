@@ -156,3 +156,12 @@ test('a listener and a logger get the whole error', () => {
     `raftbeat: ${cause.message}`,
   ]);
 });
+
+test("a listener's error is printed without its color codes", () => {
+  const lines = captureStderr();
+  const raft = new RaftNode({ ip: 'a' }).on('warning', () => {
+    throw new Error('\x1b[31mInvalid\x1b[39m query');
+  });
+  raft.emit('warning', { code: 'NO_LEADER', message: 'no quorum' });
+  expect(lines).toEqual([expect.stringContaining('listener failed: Error: Invalid query (')]);
+});
