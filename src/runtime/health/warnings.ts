@@ -73,11 +73,11 @@ export interface RaftWarning {
    * - `SECOND_CLUSTER`: this node founded a cluster alone, lost its store and founded another. It has stopped
    *   leading permanently. Or this node is an observer of such a node, and its data is no longer updated.
    * - `SEND_FAILED`: the `publish` function of a `PubSubTransport` failed or hangs. The message includes the cause.
-   * - `SLOW_JOB`: leadership was transferred while a job was still running.
+   * - `SLOW_JOB`: leadership was transferred while a job was still running, or a schedule was still storing its state.
    * - `START_DELAYED`: a pm2 worker or a development node is waiting for another process to release its store
    *   or port.
    * - `STOP_DELAYED`: `stop()` is waiting for the transport's `stop()`, for the store, or for a scheduled run
-   *   that has `runLeaseMs`. With a logger, the wait for a run is logged as information instead.
+   *   that has `runLeaseMs` to end or store its result. With a logger, the wait for its end is logged as information instead.
    * - `STRANGER`: a node that is not in the member list is sending requests, or another elector holds a
    *   replica's Kubernetes Lease.
    * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an

@@ -92,7 +92,8 @@ export class Handover {
       const isDrained = await running.drain(handoverMs, signal);
       cancelExitWarning?.();
       if (signal.aborted) return;
-      if (!isDrained) owner.warn('SLOW_JOB', slowJobText(handoverMs));
+      if (!isDrained)
+        owner.warn('SLOW_JOB', running.awaitsJob ? slowJobText(handoverMs) : slowStateText(handoverMs));
     }
     running.skipExempt(() => owner.warn('JOB_NOT_AWAITED', NOT_AWAITED));
   }
@@ -103,7 +104,11 @@ export const OVERLAP_REMEDY: string =
   'make the job throw when the signal is aborted, set runLeaseMs, or with the registry raise handoverMs';
 
 function slowJobText(handoverMs: number): string {
-  return `a job is still running ${handoverMs} ms into a handover and may overlap with the next leader's job. A job must end when its signal is aborted, not on leaderLost, which is emitted only after this wait. If it needs more time, raise handoverMs. For a scheduled run, ${OVERLAP_REMEDY}. A run also counts until its result is stored, so a slow record or registry can cause this too`;
+  return `a job is still running ${handoverMs} ms into a handover and may overlap with the next leader's job. A job must end when its signal is aborted, not on leaderLost, which is emitted only after this wait. If it needs more time, raise handoverMs. For a scheduled run, ${OVERLAP_REMEDY}`;
+}
+
+function slowStateText(handoverMs: number): string {
+  return `a schedule has not stored its state ${handoverMs} ms into a handover, so the next leader may repeat its last run. Check whether the schedule's record or the registry is slow or unavailable`;
 }
 
 const NOT_AWAITED =

@@ -64,8 +64,13 @@ export class RunningJobs {
 
   /** Whether there is no job left to wait for. */
   get isDrained(): boolean {
-    for (const invocation of this.#running) if (isAwaited(invocation)) return false;
-    return this.#holds.size === 0;
+    return !this.awaitsJob && this.#holds.size === 0;
+  }
+
+  /** Whether `drain` is waiting for a job function, and not only for a `hold`. */
+  get awaitsJob(): boolean {
+    for (const invocation of this.#running) if (isAwaited(invocation)) return true;
+    return false;
   }
 
   /** Describes each thing that `drain` is waiting for. */

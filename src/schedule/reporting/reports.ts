@@ -60,6 +60,7 @@ export class Reports {
   #lastLost: { readonly atMs: number; readonly scheduledAtMs: number | null } | null = null;
   /** The attempt whose retry this node last announced, unless it has withdrawn that announcement. */
   #announcedRetry: Run | null = null;
+  #hasExplainedStop = false;
   #failedInARow = 0;
   readonly #counts = { succeeded: 0, failed: 0, interrupted: 0 };
 
@@ -260,6 +261,14 @@ export class Reports {
     const text = `has runLeaseMs, so stop() waits for ${attemptOf(run)}. ${limit}`;
     if (log === undefined) this.warn('STOP_DELAYED', text);
     else log(this.#name, this.#message(text));
+  }
+
+  /** Warns once. This wait is a sign of an outage, so it is a warning even with a logger. */
+  stopWaitsForResult(run: Run, runLeaseMs: number, cause: unknown): void {
+    if (this.#hasExplainedStop) return;
+    this.#hasExplainedStop = true;
+    const text = `cannot store the result of ${attemptOf(run)}, so stop() waits for up to ${runLeaseMs} ms (runLeaseMs) to keep the run from being repeated`;
+    this.warn('STOP_DELAYED', `${text}: ${reasonOf(cause)}`);
   }
 
   /** @param isFault false for runs that a pause has skipped */

@@ -9,6 +9,10 @@ export class Hold {
     this.#target = target;
   }
 
+  get isOn(): boolean {
+    return this.#release !== null;
+  }
+
   set(isOn: boolean): void {
     if (isOn) this.#release ??= this.#target.hold();
     else {

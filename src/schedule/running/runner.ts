@@ -457,6 +457,8 @@ export class Runner implements Task, ActiveRunner {
         this.#giveUp(cause);
     } else if (this.#leader !== null && !isQuiet) reports.stateUnavailable(cause);
     this.#updateHolds();
+    if (attempt?.unsaved && this.#stopHold.isOn && !isQuiet && !this.#hooks.isRunning())
+      reports.stopWaitsForResult(attempt.unsaved, runLeaseMs, cause);
     if (!this.#hasGivenUp) await this.#sleep({ forMs });
   }
 

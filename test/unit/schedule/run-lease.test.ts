@@ -56,6 +56,38 @@ describe.each(sweepOr<readonly Kind[]>(['replicas', 'groups'], ['replicas']))(
       expect(service.messages('STOP_DELAYED')).toEqual([expect.stringContaining('Set timeoutMs')]);
     });
 
+    test.each([
+      { endsAt: 7, when: 'before' },
+      { endsAt: 10, when: 'during' },
+    ])('a result that cannot be stored $when stop() is explained once', async ({ endsAt }) => {
+      const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+      const job: Job = (_, instance) => instance.work((endsAt - 5) * 1_000);
+      const { service, holder, stop, resign } = await running(kind, job, { runLeaseMs: 60_000 }, { logger });
+      await resign();
+      service.isRecordDown = true;
+      await service.runTo(8);
+      expect(service.messages('STOP_DELAYED')).toEqual([]);
+      void holder.process.stop();
+      await service.runTo(30);
+      expect(service.messages('STOP_DELAYED')).toEqual([
+        expect.stringMatching(/cannot store the result of attempt 1 .* up to 60000 ms .*ECONNREFUSED/),
+      ]);
+      service.isRecordDown = false;
+      expect(await stop()).toBeLessThan(33);
+      expect(service.record.value).toContain('"succeeded"');
+    });
+
+    test('a handover that waits only for a result does not blame a running job', async () => {
+      const { service, stop } = await running(kind, (_, instance) => instance.work(2_000));
+      service.isRecordDown = true;
+      await service.runTo(8);
+      await stop();
+      expect(service.messages('SLOW_JOB')).toEqual([
+        expect.stringMatching(/^(jobs: )?a schedule has not stored its state \d+ ms into a handover/),
+      ]);
+      expect(service.messages('STOP_DELAYED')).toEqual([expect.stringContaining('cannot store the result')]);
+    });
+
     test('a timeout ends the wait of stop(), which the logger explains', async () => {
       const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
       const { service, stop } = await running(kind, hang, { timeoutMs: 4_000 }, { logger });
