@@ -9,6 +9,7 @@ import type { LeaderView } from '../runtime/leader-view.js';
 import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
 import type { InstanceView } from '../runtime/operations/report.js';
 import { signalOf } from '../runtime/options/wait-options.js';
+import type { RejectionThrottle } from '../runtime/rejection-throttle.js';
 import type { GroupDriver } from './group-driver.js';
 
 /** The object behind a `RaftGroup`; see `HostedGroup`. */
@@ -18,6 +19,7 @@ export interface GroupBackend {
   /** Null while the host is stopped, and after it has left the group. */
   readonly driver: GroupDriver | null;
   readonly runner: JobRunner;
+  readonly throttle: RejectionThrottle;
   scheduling(): Scheduling;
   instanceView(): InstanceView;
   resign(to?: string): Promise<string>;
@@ -76,16 +78,16 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
 
   async waitForLeader(options: WaitOptions = {}): Promise<PeerSnapshot> {
     const signal = signalOf('waitForLeader', options);
-    return this.leader ?? this.#backend.runner.nextLeader(signal);
+    return this.leader ?? this.#backend.throttle.run(() => this.#backend.runner.nextLeader(signal));
   }
 
   async whileLeader(job: (context: LeaderContext) => unknown, options: JobOptions = {}): Promise<void> {
-    return this.#backend.runner.whileLeader(job, options);
+    return this.#backend.throttle.run(() => this.#backend.runner.whileLeader(job, options));
   }
 
   async elect(options: WaitOptions = {}): Promise<LeaderContext> {
     const signal = signalOf('elect', options);
-    return this.#backend.runner.elect(signal);
+    return this.#backend.throttle.run(() => this.#backend.runner.elect(signal));
   }
 
   /**
@@ -102,7 +104,7 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
    *   this host has stepped down and an election follows
    */
   async resign(to?: string): Promise<string> {
-    return this.#backend.resign(to);
+    return this.#backend.throttle.run(() => this.#backend.resign(to));
   }
 
   /**

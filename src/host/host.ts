@@ -21,6 +21,7 @@ import { viewOf } from '../runtime/operations/report.js';
 import { isCrash, type StopArgument } from '../runtime/options/stop-options.js';
 import { detached } from '../runtime/process/async-context.js';
 import { ExitSignals } from '../runtime/process/exit-signals.js';
+import { RejectionThrottle } from '../runtime/rejection-throttle.js';
 import { Counters } from '../runtime/reporting/counters.js';
 import { isHandled } from '../runtime/reporting/listeners.js';
 import type { AnyKind } from '../runtime/reporting/logger.js';
@@ -94,7 +95,7 @@ export interface GroupOptions {
  *   stopOnSignals: true,
  * });
  * await host.start();
- * await host.group('eu').whileLeader(() => console.log('this host leads eu'));
+ * await host.group('eu').whileLeader(() => console.log('this host leads eu'), { retry: true });
  * ```
  */
 export class RaftHost extends Emitter<RaftHostEvents> {
@@ -132,6 +133,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       options: this.#options,
       isStopping: () => this.#isStopping,
       failure: () => this.#failure,
+      throttle: new RejectionThrottle(this.#options.clock),
       schedules: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
       scheduleLog: this.#reporter.scheduleLog,
       isStarted: () => this.#lifecycle.isStarted,

@@ -9,6 +9,7 @@ import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js'
 import { LeaderView, type ViewOwner } from '../runtime/leader-view.js';
 import type { InstanceView } from '../runtime/operations/report.js';
 import { detached } from '../runtime/process/async-context.js';
+import type { RejectionThrottle } from '../runtime/rejection-throttle.js';
 import type { SuccessorChoice } from '../runtime/successor-choice.js';
 import type { Waiters } from '../runtime/waiters.js';
 import type { JobFault, JobStatus } from '../wire/metrics-reply.js';
@@ -24,6 +25,7 @@ export interface GroupHost {
   readonly isStopping: () => boolean;
   /** Returns the failure that stopped the host, or null. The next start clears the failure. */
   readonly failure: () => RaftError | null;
+  readonly throttle: RejectionThrottle;
   readonly schedules: ScheduleHost;
   readonly scheduleLog: Scheduling['log'];
   readonly pendingStart: (group: HostedGroup) => Waiters<void> | null;
@@ -67,6 +69,10 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
 
   get driver(): GroupDriver | null {
     return this.#driver;
+  }
+
+  get throttle(): RejectionThrottle {
+    return this.#host.throttle;
   }
 
   get runner(): JobRunner {

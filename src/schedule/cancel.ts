@@ -1,8 +1,9 @@
 // The operator's side of a cancel. `Attempt` and `Planner` act on what it stores.
 import { checkOption, RaftError } from '../core/errors.js';
 import { isBuiltIn } from '../runtime/built-in.js';
+import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { registrationOf, update } from './control.js';
-import type { Registration, ScheduleTarget } from './registration.js';
+import { checkTarget, type Registration, type ScheduleTarget, sharedOf } from './registration.js';
 import { iso } from './reporting/reports.js';
 import { withRun } from './state/outcomes.js';
 import { withCanceledEntry } from './state/recent.js';
@@ -30,10 +31,13 @@ import { decodeState, isCanceled, isTime, isUnfinished, type Run, type State } f
  * ```
  */
 export async function cancelRun(raft: ScheduleTarget, name: string, scheduledAt: Date): Promise<void> {
-  const schedule = registrationOf(raft, name);
-  const isValid = isBuiltIn(scheduledAt, 'Date') && isTime(scheduledAt.getTime());
-  checkOption('scheduledAt', isValid, 'a valid Date', scheduledAt);
-  await storeCancel(schedule, scheduledAt.getTime());
+  checkTarget(raft);
+  await sharedOf(SCHEDULING.of(raft).host).throttle.run(() => {
+    const schedule = registrationOf(raft, name);
+    const isValid = isBuiltIn(scheduledAt, 'Date') && isTime(scheduledAt.getTime());
+    checkOption('scheduledAt', isValid, 'a valid Date', scheduledAt);
+    return storeCancel(schedule, scheduledAt.getTime());
+  });
 }
 
 /** @throws RaftError `BUSY` if there is nothing to cancel for the time `ms` */

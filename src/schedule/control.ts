@@ -89,19 +89,20 @@ export interface ScheduleControl {
  */
 export function controlSchedule(raft: ScheduleTarget, name: string): ScheduleControl {
   const found = registrationOf(raft, name);
+  const { throttle } = found.shared;
   const current = (): Registration => findRegistration(raft, name) ?? found;
   const now = (): number => Math.floor(current().clock.wallNow());
   const change = (edit: (state: State) => State): Promise<void> =>
-    update(current(), (value) => edit(decodeState(value)));
+    throttle.run(() => update(current(), (value) => edit(decodeState(value))));
   return {
-    runNow: (options = {}) => runNow(current(), options),
+    runNow: (options = {}) => throttle.run(() => runNow(current(), options)),
     pause: () =>
       change((state) => (state.pausedAtMs === undefined ? { ...state, pausedAtMs: now() } : state)),
     resume: () =>
       change((state) =>
         state.pausedAtMs === undefined ? state : { ...state, pausedAtMs: undefined, resumedAtMs: now() },
       ),
-    deleteState: () => update(current(), () => undefined),
+    deleteState: () => throttle.run(() => update(current(), () => undefined)),
   };
 }
 

@@ -10,6 +10,7 @@ import type { Clock } from '../runtime/clock.js';
 import type { LeasedRuns } from '../runtime/jobs/leased-runs.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
+import { RejectionThrottle } from '../runtime/rejection-throttle.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import { Activation } from './activation.js';
 import type { ResolvedSchedule } from './options.js';
@@ -33,6 +34,7 @@ export type ScheduleTarget = RaftNode | RaftGroup | Replica;
 export interface Shared {
   readonly timer: WallTimer;
   readonly pacer: Pacer;
+  readonly throttle: RejectionThrottle;
   readonly leasedRuns: LeasedRuns;
   readonly failedRuns: FailedRuns;
   /** The unknown options that have been reported, unless they look like misspellings. */
@@ -258,11 +260,12 @@ function startupRunOf({ startupRuns }: Shared, name: string, activation: Activat
   return startupRun;
 }
 
-function sharedOf(host: ScheduleHost): Shared {
+export function sharedOf(host: ScheduleHost): Shared {
   const { clock, timing } = host.options;
   const shared = sharedByHost.get(host) ?? {
     timer: new WallTimer(clock, timing.leaderTimeoutMs),
     pacer: new Pacer(clock),
+    throttle: new RejectionThrottle(clock),
     leasedRuns: host.leasedRuns,
     failedRuns: new FailedRuns(host.warn),
     reportedOptions: new Set(),

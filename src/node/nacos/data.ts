@@ -1,4 +1,5 @@
 import type { NacosDatum, NacosValue } from '../../core/nacos/messages.js';
+import type { RejectionThrottle } from '../../runtime/rejection-throttle.js';
 import type { NacosRegistry } from './registry.js';
 
 /** A local change to a Nacos datum; `datum` is null for a removal. */
@@ -13,10 +14,12 @@ export interface NacosChange {
  */
 export class NacosData {
   readonly #registry: () => NacosRegistry;
+  readonly #throttle: RejectionThrottle['run'];
 
   /** @param registry returns the running node's registry, or throws if the node is stopped */
-  constructor(registry: () => NacosRegistry) {
+  constructor(registry: () => NacosRegistry, throttle: RejectionThrottle['run'] = (call) => call()) {
     this.#registry = registry;
+    this.#throttle = throttle;
   }
 
   /**
@@ -35,7 +38,7 @@ export class NacosData {
    *   outcome is unknown
    */
   async publish(key: string, value: NacosValue): Promise<void> {
-    await this.#registry().publishOwn({ key, value });
+    await this.#throttle(() => this.#registry().publishOwn({ key, value }));
   }
 
   /**
@@ -44,7 +47,7 @@ export class NacosData {
    * @throws RaftError with the same codes as `publish`
    */
   async remove(key: string): Promise<void> {
-    await this.#registry().remove({ key });
+    await this.#throttle(() => this.#registry().remove({ key }));
   }
 
   /**

@@ -1,0 +1,67 @@
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { RejectionThrottle } from '../../../src/runtime/rejection-throttle.js';
+
+const failure = new Error('no leader');
+
+/** A throttle whose clock stands still until `turn` is called, as under fake timers. */
+function setUp() {
+  const queued: (() => void)[] = [];
+  const throttle = new RejectionThrottle({ afterMail: (run: () => void) => queued.push(run) } as never);
+  const fail = () => throttle.run(() => Promise.reject(failure)).catch((error) => error);
+  const failMany = (count: number) => Promise.all(Array.from({ length: count }, fail));
+  return { throttle, queued, fail, failMany, turn: () => queued.splice(0).map((run) => run()) };
+}
+
+/** Whether `promise` resolves without a turn of the event loop. */
+async function isImmediate(promise: Promise<unknown>): Promise<boolean> {
+  await null;
+  return Promise.race([
+    promise.then(() => true),
+    new Promise<boolean>((done) => process.nextTick(done, false)),
+  ]);
+}
+
+test('occasional failures schedule nothing', async () => {
+  const { queued, failMany } = setUp();
+  await failMany(19);
+  expect(queued).toEqual([]);
+});
+
+test('each burst delays one rejection, which arrives although the clock stands still', async () => {
+  const { fail } = setUp();
+  const delayed = [];
+  for (let at = 1; at <= 300; at++) {
+    const call = fail();
+    if (!(await isImmediate(call))) delayed.push(at);
+    expect(await call).toBe(failure);
+  }
+  expect(delayed).toEqual([121, 242]);
+});
+
+test('failures in different turns do not add up', async () => {
+  const { failMany, turn } = setUp();
+  for (let turns = 0; turns < 5; turns++) {
+    expect(await isImmediate(failMany(100))).toBe(true);
+    turn();
+  }
+});
+
+test('neither a batch that fails together nor a later success is delayed', async () => {
+  const { throttle, failMany } = setUp();
+  expect(await isImmediate(failMany(500))).toBe(true);
+  expect(await isImmediate(throttle.run(async () => 1))).toBe(true);
+});
+
+test('a virtual clock releases delayed rejections in order, and their one channel is closed', async () => {
+  const close = vi.spyOn(MessagePort.prototype, 'close');
+  onTestFinished(() => close.mockRestore());
+  const { fail, failMany, turn } = setUp();
+  await failMany(120);
+  const order: number[] = [];
+  const delayed = Promise.all([0, 1, 2].map((at) => fail().then(() => order.push(at))));
+  expect(await isImmediate(delayed)).toBe(false);
+  turn();
+  expect(await isImmediate(delayed)).toBe(true);
+  expect(order).toEqual([0, 1, 2]);
+  expect(close).toHaveBeenCalledOnce();
+});
