@@ -83,13 +83,14 @@ test('a failed elector is logged, is an unhandled rejection, and does not keep t
 
 test("the manual's listener ends the process after a failure, despite a catch-all", async () => {
   const [listener = ''] =
-    /^app\.get<Elector>.*?^}\);$/ms.exec(readDocument('src/docs/frameworks.md').text) ?? [];
+    /^const raft = app\.get<NodeOrReplica>.*?^}\);$/ms.exec(readDocument('src/docs/frameworks.md').text) ??
+    [];
   const lines = await linesOf(
     `
     const app = await boot([RaftbeatModule.forRoot({ elector })]);
     process.on('unhandledRejection', () => {});
     setInterval(() => {}, 1_000);
-    ${listener.replace('<Elector>', '')}
+    ${listener.replace('<NodeOrReplica>', '')}
     await app.get(ELECTOR).elect();
     store.save = () => Promise.reject(new Error('disk full'));
     console.log('saving');
