@@ -5,8 +5,10 @@
  *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 REDIS_URL=redis://127.0.0.1:6379
  *     RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/bullmq.ts
  */
+
 import { setInterval } from 'node:timers/promises';
 import { Queue, Worker } from 'bullmq';
+import type { LeaderContext } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 
 const EVERY_MS = 200;
@@ -25,7 +27,7 @@ await raft.start();
 // Graceful shutdown: after stop(), whileLeader resolves. The worker then finishes its current job.
 process.on('SIGTERM', () => raft.stop()).on('SIGINT', () => raft.stop());
 
-await raft.whileLeader(async ({ signal, fencingToken }) => {
+async function produce({ signal, fencingToken }: LeaderContext): Promise<void> {
   console.log(`producing with fencing token ${fencingToken}`);
   let count = 0;
   for await (const _ of setInterval(EVERY_MS, undefined, { signal })) {
@@ -36,7 +38,8 @@ await raft.whileLeader(async ({ signal, fencingToken }) => {
       .add('report', { fencingToken, count: count++ }, { jobId, removeOnComplete: 1_000 })
       .catch(logError);
   }
-});
+}
+await raft.whileLeader(produce, { retry: true });
 await raft.stop(); // Waits for any other job, which may still need the queue.
 await worker.close();
 await queue.close();

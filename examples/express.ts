@@ -8,8 +8,10 @@
  *
  * `curl 127.0.0.1:3001` shows the leader. Stop the leader with Ctrl+C, and the job moves to another instance.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import express from 'express';
+import type { LeaderContext } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 
 const { HOST = '127.0.0.1', PORT = '3001' } = process.env;
@@ -37,9 +39,11 @@ async function shutDown(): Promise<void> {
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 
-await raft.whileLeader(async ({ signal, fencingToken }) => {
+async function job({ signal, fencingToken }: LeaderContext): Promise<void> {
   while (!signal.aborted) {
     console.log(`job step ${++steps} with fencing token ${fencingToken}`);
     await sleep(1_000, undefined, { signal });
   }
-});
+}
+// Without retry, one failed step would reject this call, and end the process.
+await raft.whileLeader(job, { retry: true });

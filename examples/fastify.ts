@@ -1,6 +1,6 @@
 /**
- * A Fastify service with a route that only the leader serves. Start three instances, each with its own two
- * ports:
+ * A Fastify service with a job and a route that run only on the leader. Start three instances, each with its
+ * own two ports:
  *
  *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
  *     PORT=3001 RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/fastify.ts
@@ -8,7 +8,10 @@
  * `GET /` shows the leader. Followers answer `POST /jobs` with 503. To send these requests to the leader,
  * have your load balancer use `/raft/is-leader` on the raftbeat port as the health check for `POST /jobs`.
  */
+
+import { setTimeout as sleep } from 'node:timers/promises';
 import fastify from 'fastify';
+import type { LeaderContext } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 
 const { HOST = '127.0.0.1', PORT = '3001' } = process.env;
@@ -34,3 +37,12 @@ async function shutDown(): Promise<void> {
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 await app.listen({ host: HOST, port: Number(PORT) });
+
+async function job({ signal, fencingToken }: LeaderContext): Promise<void> {
+  while (!signal.aborted) {
+    app.log.info(`job step with fencing token ${fencingToken}`);
+    await sleep(1_000, undefined, { signal });
+  }
+}
+// Without retry, one failed step would reject this call, and end the process.
+await raft.whileLeader(job, { retry: true });

@@ -17,4 +17,6 @@ const raft = fromEnv({
 });
 await raft.start();
 
-await raft.whileLeader(({ fencingToken }) => console.log(`running the job with token ${fencingToken}`));
+await raft.whileLeader(({ fencingToken }) => console.log(`running the job with token ${fencingToken}`), {
+  retry: true,
+});

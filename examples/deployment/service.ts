@@ -12,4 +12,6 @@ await raft.start();
 
 // `whileLeader` rejects if the node fails, for example on a full disk. The process then exits with code 1,
 // and its supervisor restarts it.
-await raft.whileLeader(({ fencingToken }) => console.log(`running the job with token ${fencingToken}`));
+await raft.whileLeader(({ fencingToken }) => console.log(`running the job with token ${fencingToken}`), {
+  retry: true,
+});

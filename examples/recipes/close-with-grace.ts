@@ -15,4 +15,4 @@ closeWithGrace({ delay: 30_000 }, async ({ err }) => {
 });
 
 await raft.start();
-await raft.whileLeader(() => console.log('running the job'));
+await raft.whileLeader(() => console.log('running the job'), { retry: true });

@@ -26,9 +26,12 @@ if (cluster.isPrimary) {
   const ip = String(process.env['NODE_ID']);
   const raft = new RaftNode({ ip, members, transport: new ClusterTransport(), stopOnSignals: true });
   await raft.start();
-  await raft.whileLeader(async ({ signal }) => {
-    console.log('running the job on', ip);
-    await once(signal, 'abort');
-    console.log('the job has ended');
-  });
+  await raft.whileLeader(
+    async ({ signal }) => {
+      console.log('running the job on', ip);
+      await once(signal, 'abort');
+      console.log('the job has ended');
+    },
+    { retry: true },
+  );
 }

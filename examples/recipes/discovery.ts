@@ -14,6 +14,6 @@ const raft = fromEnv({ ip: 'billing-0', members, http: { address: discovery.addr
 await raft.start();
 console.log('the leader is', (await raft.waitForLeader()).ip);
 // With `registry: true`, a service can add the nodes that it discovers:
-// await Promise.all([follow(raft, discovery), raft.whileLeader(job)]);
+// await Promise.all([follow(raft, discovery), raft.whileLeader(job, { retry: true })]);
 await raft.stop();
 discovery.close();

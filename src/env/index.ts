@@ -42,7 +42,7 @@ export type { EnvOptions } from './options.js';
  *
  * const raft = fromEnv({ logger: console });
  * await raft.start();
- * await raft.whileLeader(() => console.log('this node is the leader'));
+ * await raft.whileLeader(() => console.log('this node is the leader'), { retry: true });
  * ```
  */
 export function fromEnv(options: Omit<EnvOptions, 'logger'> & { readonly logger: Logger }): RaftNode;
@@ -55,7 +55,7 @@ export function fromEnv(options: Omit<EnvOptions, 'logger'> & { readonly logger:
  *
  * const raft = fromEnv(); // a single node, until you set RAFTBEAT_MEMBERS
  * await raft.start();
- * await raft.whileLeader(() => console.log('this node is the leader'));
+ * await raft.whileLeader(() => console.log('this node is the leader'), { retry: true });
  * ```
  */
 export function fromEnv(options?: EnvOptions): RaftNode;

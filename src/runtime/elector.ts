@@ -111,7 +111,7 @@ export interface Elector {
    *     console.log('polling with token', fencingToken);
    *     await sleep(1_000, undefined, { signal });
    *   }
-   * });
+   * }, { retry: true });
    * ```
    */
   whileLeader(job: (context: LeaderContext) => unknown, options?: JobOptions): Promise<void>;

@@ -1,10 +1,14 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { readDocument } from '../../docs/documents.js';
+import { Workspace } from '../../docs/workspace.js';
+import { freeAddresses } from '../../support/ports.js';
 import { until } from '../../support/runs.js';
 import { type Instance, instanceThatPrints, startInstances } from './instances.js';
 
 /** Waits until all instances agree on which of them is the leader. */
-function agreedLeader(instances: readonly Instance[]): Promise<Instance> {
-  const ask = async ({ url }: Instance) => ((await (await fetch(url)).json()) as { leader: string }).leader;
+function agreedLeader<T extends Omit<Instance, 'directory'>>(instances: readonly T[]): Promise<T> {
+  const ask = async ({ url }: T) => ((await (await fetch(url)).json()) as { leader: string }).leader;
   return until(
     async () => {
       const named = await Promise.all(instances.map(ask)).catch(() => [null]);
@@ -39,3 +43,32 @@ test('in the Fastify example, a leader-only route moves to the new leader after 
   expect(first.run.stdout).toContain(`"event":"makeLeader","leader":"${first.ip}"`);
   expect((await post(await agreedLeader(rest))).status).toBe(200);
 });
+
+test.each(['express.ts', 'fastify.ts'])(
+  '%s keeps serving if its job fails everywhere for 2 s, and the job resumes',
+  async (example) => {
+    await using workspace = await Workspace.create();
+    const step = `$&
+    const database = process.getBuiltinModule('fs').readFileSync('database', 'utf8');
+    console.log('the database is', database);
+    if (database === 'down') throw new Error('ECONNREFUSED');`;
+    const code = readDocument(`examples/${example}`).text.replace('while (!signal.aborted) {', step);
+    const main = workspace.add({ name: example, code, language: 'ts', kind: 'service', page: '' });
+    workspace.write('database', 'up');
+    const addresses = await freeAddresses(6);
+    const members = addresses.splice(3);
+    const instances = members.map((ip, at) => {
+      const url = `http://${addresses[at]}`;
+      const env = { PORT: new URL(url).port, RAFTBEAT_MEMBERS: members.join(), RAFTBEAT_ADDRESS: ip };
+      return { ip, url, run: workspace.run([main], env) };
+    });
+    const { run } = await agreedLeader(instances);
+    workspace.write('database', 'down');
+    await run.says(/the database is down/);
+    await delay(2_000);
+    workspace.write('database', 'back');
+    for (const { url } of instances) expect((await fetch(url)).status).toBe(200);
+    await expect.poll(() => instances.map(({ run }) => run.output).join()).toContain('the database is back');
+    await agreedLeader(instances);
+  },
+);
