@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { condaPrograms } from '../conda.js';
 import { freeAddress } from '../ports.js';
-import { until } from '../runs.js';
 import { Server } from './server.js';
 
 export const findKubernetes = (): Promise<string | null> =>
@@ -186,12 +185,9 @@ export class Kubernetes {
   }
 
   async #ready(): Promise<void> {
-    await until(
-      () =>
-        this.kubectl('get --raw /readyz')
-          .then(() => this.kubectl('get namespace default'))
-          .catch(() => null),
-      () => 'the API server',
-    );
+    await this.#api.waitUntilReady(async () => {
+      await this.kubectl('get --raw /readyz');
+      await this.kubectl('get namespace default');
+    });
   }
 }

@@ -6,7 +6,6 @@ import { promisify } from 'node:util';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { condaPrograms } from '../conda.js';
 import { areInstalled } from '../debian.js';
-import { until } from '../runs.js';
 import { Server } from './server.js';
 
 /** An installation of MySQL or MariaDB. */
@@ -79,10 +78,7 @@ export async function startMysql(
       await connection.end();
     }
   };
-  await until(
-    () => sql('CREATE DATABASE billing', [], '').catch(() => null),
-    () => 'the server',
-  );
+  await server.waitUntilReady(() => sql('CREATE DATABASE billing', [], ''));
   const end = async (): Promise<void> => {
     await server.end();
     rmSync(directory, { recursive: true, force: true });

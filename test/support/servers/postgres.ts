@@ -2,7 +2,6 @@ import { execFile, execFileSync } from 'node:child_process';
 import { chownSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { condaPrograms } from '../conda.js';
 import { isInstalled } from '../debian.js';
@@ -77,9 +76,7 @@ async function launch([program, ...args]: readonly string[], settings: readonly 
   });
   const address = ['-h', '127.0.0.1', '-p', String(server.port)];
   // The port opens before the server accepts queries.
-  const ready = async (): Promise<void> => {
-    while (!(await run(`${bin}/pg_isready`, address).catch(() => false))) await delay(20);
-  };
+  const ready = () => server.waitUntilReady(() => run(`${bin}/pg_isready`, address));
   await ready();
   return {
     url: `postgres://postgres@${server.address}/postgres`,

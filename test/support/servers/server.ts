@@ -1,8 +1,15 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { closeSync, fstatSync, openSync, readSync, unlinkSync } from 'node:fs';
 import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { freeAddress } from '../ports.js';
+import { until } from '../runs.js';
+
+/** How much of a failed server's output its error includes. */
+const TAIL_BYTES = 16_384;
 
 /** How a server is started. */
 export interface Program {
@@ -42,6 +49,8 @@ export class Server {
   readonly address: string;
   readonly #program: Program;
   #process: ChildProcess;
+  /** What `waitUntilReady` throws, once the process has ended or failed to spawn. */
+  #failure: Error | null = null;
 
   private constructor(address: string, program: Program) {
     this.address = address;
@@ -49,7 +58,7 @@ export class Server {
     this.#process = this.#spawn();
   }
 
-  /** Starts a server, and resolves when it accepts connections. */
+  /** Starts a server, and resolves when it accepts connections. Rejects with its output if it exits first. */
   static async start(program: Program): Promise<Server> {
     const server = new Server(await freeAddress(), program);
     await server.#waitForPort();
@@ -58,6 +67,25 @@ export class Server {
 
   get port(): number {
     return Number(this.address.split(':')[1]);
+  }
+
+  /**
+   * Repeats `probe` until it resolves, and rejects with the server's output if the server exits first. Use it
+   * for a server that opens its port before it is ready.
+   */
+  async waitUntilReady(probe: () => Promise<unknown>): Promise<void> {
+    let lastError: unknown;
+    const isReady = async (): Promise<boolean> => {
+      if (this.#failure) throw this.#failure;
+      try {
+        await probe();
+        return true;
+      } catch (error) {
+        lastError = error;
+        return false;
+      }
+    };
+    await until(isReady, () => `${this.#program.name}: ${lastError}`);
   }
 
   /** Kills the server, and starts it again after `downMs`. */
@@ -88,21 +116,35 @@ export class Server {
 
   #spawn(): ChildProcess {
     const { name, args, uid } = this.#program;
-    return spawn(name, args(String(this.port)), { stdio: 'ignore', ...(uid === undefined ? {} : { uid }) });
+    const log = openLog();
+    this.#failure = null;
+    return spawn(name, args(String(this.port)), { stdio: ['ignore', log, log], uid })
+      .on('error', (error) => (this.#failure = error))
+      .on('exit', (code, signal) => {
+        this.#failure = new Error(`${name} exited with ${code ?? signal} during startup:\n${tailOf(log)}`);
+      })
+      .on('close', () => closeSync(log));
   }
 
-  async #waitForPort(): Promise<void> {
-    while (!(await acceptsConnections(this.port))) await delay(20);
+  #waitForPort(): Promise<void> {
+    return this.waitUntilReady(async () => {
+      const socket = connect(this.port, '127.0.0.1');
+      await once(socket, 'connect');
+      socket.destroy();
+    });
   }
 }
 
-function acceptsConnections(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, '127.0.0.1');
-    socket.once('error', () => resolve(false));
-    socket.once('connect', () => {
-      socket.destroy();
-      resolve(true);
-    });
-  });
+/** Opens a file that disappears when it is closed. A pipe could fill up and stall the server while a test blocks. */
+function openLog(): number {
+  const path = join(tmpdir(), `raftbeat-server-${crypto.randomUUID()}.log`);
+  const log = openSync(path, 'ax+');
+  unlinkSync(path);
+  return log;
+}
+
+function tailOf(log: number): string {
+  const buffer = Buffer.alloc(TAIL_BYTES);
+  const position = Math.max(0, fstatSync(log).size - TAIL_BYTES);
+  return buffer.toString('utf8', 0, readSync(log, buffer, { position }));
 }
