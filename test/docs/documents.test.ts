@@ -73,6 +73,12 @@ describe.each(DOCUMENTS)('$path', (document) => {
       captures(/npm run (?:--silent )?(\w+)/g).filter((script) => !Object.hasOwn(scripts, script)),
     ).toEqual([]);
     expect(captures(/npx tsx ([\w./-]+)/g).filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
-    expect(captures(/npm install \S*raftbeat-(\S+)\.tgz/g).filter((named) => named !== version)).toEqual([]);
+    expect(
+      captures(/(?:cp|npm install) \S*raftbeat-(\S+)\.tgz/g).filter((named) => named !== version),
+    ).toEqual([]);
+  });
+
+  test('installs no tarball from outside the project, where an image build could not read it', () => {
+    expect(document.text.match(/npm install (?!\.\/)\S+\.tgz/g)).toBeNull();
   });
 });
