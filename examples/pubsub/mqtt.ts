@@ -4,15 +4,14 @@ import mqtt from 'mqtt';
 import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
-const url = URL.parse(process.env['BUS_URL'] ?? 'mqtt://127.0.0.1')?.href ?? '';
-// mqtt.js can print the password of a malformed URL, and ignores ?ssl=true.
-const isWellFormed = /^(mqtts?|mqtt\+unix|wss?|tcp|ssl|tls):\/\/([^/?#]*@)?[^@,]+$/.test(url);
-const wouldSkipTls = /^(mqtt|ws|tcp):.*\?(.*&)?(ssl|tls)(?!=false)/i.test(url);
-if (!isWellFormed || wouldSkipTls)
-  throw new Error('BUS_URL must be mqtt[s]://[user:password@]host[:port], with the password percent-encoded');
+const url = URL.parse(process.env['BUS_URL'] ?? 'mqtt://127.0.0.1');
+if (!url || !['mqtt:', 'mqtts:', 'ws:', 'wss:', 'tcp:', 'ssl:', 'tls:'].includes(url.protocol))
+  throw new Error('BUS_URL must be a valid mqtt:// or mqtts:// URL');
+if (url.searchParams.has('ssl') || url.searchParams.has('tls'))
+  throw new Error('BUS_URL must not have an ssl or tls parameter; for TLS, use mqtts://');
 const topic = 'billing-raft';
 
-const client = await mqtt.connectAsync(url, {
+const client = await mqtt.connectAsync(url.href, {
   queueQoSZero: false, // no offline queue
   reconnectOnConnackError: true, // or one refused login ends all reconnects
   keepalive: 5, // seconds; detects a dead connection

@@ -5,11 +5,8 @@ import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
 // Connect directly, or through session pooling. LISTEN does not work behind transaction pooling, as in PgBouncer.
-const { BUS_URL: url = 'postgres://127.0.0.1/postgres' } = process.env;
-// For TLS, add ?sslmode=verify-full. With a malformed URL, pg can skip TLS or print the password.
-const withoutLogin = url.replace(/\/\/[^/?#]*@/, '//').replace(/[?&](user|password)=[^&#]*/g, '');
-if (!/^((postgres|postgresql|pg|socket):)?\/[^@#]*$/.test(withoutLogin))
-  throw new Error('BUS_URL must be one postgres:// URL, with the user and password percent-encoded');
+// For TLS, add ?sslmode=verify-full.
+const url = process.env['BUS_URL'] ?? 'postgres://127.0.0.1/postgres';
 const topic = 'billing-raft';
 
 const config = { connectionString: url, connectionTimeoutMillis: 2_000, query_timeout: 2_000 };

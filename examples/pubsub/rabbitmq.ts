@@ -5,13 +5,10 @@ import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
 const url = URL.parse(process.env['BUS_URL'] ?? 'amqp://127.0.0.1');
-// The error of `new URL()` would show the password, and amqplib ignores ?ssl=true.
-const isWellFormed = url !== null && /^amqps?:\/\/([^/?#]*@)?[^@,]+$/.test(url.href);
-const wouldSkipTls = url?.protocol === 'amqp:' && /[?&](ssl|tls)(?!=false)/i.test(url.search);
-if (!isWellFormed || wouldSkipTls)
-  throw new Error(
-    'BUS_URL must be amqp[s]://[user:password@]host[:port][/vhost], with the password percent-encoded',
-  );
+if (url?.protocol !== 'amqp:' && url?.protocol !== 'amqps:')
+  throw new Error('BUS_URL must be a valid amqp:// or amqps:// URL');
+if (url.searchParams.has('ssl') || url.searchParams.has('tls'))
+  throw new Error('BUS_URL must not have an ssl or tls parameter; for TLS, use amqps://');
 url.searchParams.set('heartbeat', '5'); // seconds; detects a dead connection
 const topic = 'billing-raft';
 

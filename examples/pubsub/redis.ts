@@ -4,18 +4,15 @@ import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 import { createClient } from 'redis';
 
-const url = URL.parse(process.env['BUS_URL'] ?? 'redis://127.0.0.1')?.href ?? '';
-// node-redis can print the password of a malformed URL, and ignores ?ssl=true.
-const isWellFormed = /^rediss?:\/\/([^/?#]*@)?[^@,]+$/.test(url);
-const wouldSkipTls = /^redis:.*\?(.*&)?(ssl|tls)(?!=false)/i.test(url);
-if (!isWellFormed || wouldSkipTls)
-  throw new Error(
-    'BUS_URL must be redis[s]://[user:password@]host[:port][/db], with the password percent-encoded',
-  );
+const url = URL.parse(process.env['BUS_URL'] ?? 'redis://127.0.0.1');
+if (url?.protocol !== 'redis:' && url?.protocol !== 'rediss:')
+  throw new Error('BUS_URL must be a valid redis:// or rediss:// URL');
+if (url.searchParams.has('ssl') || url.searchParams.has('tls'))
+  throw new Error('BUS_URL must not have an ssl or tls parameter; for TLS, use rediss://');
 const topic = 'billing-raft';
 
 const options = {
-  url,
+  url: url.href,
   disableOfflineQueue: true, // a queue would deliver stale messages after an outage
   pingInterval: 1_000, // or the subscriber can miss that a proxy has dropped its connection
   socket: { socketTimeout: 5_000, reconnectStrategy: 500 }, // for a silent connection or handshake

@@ -15,7 +15,7 @@ export const ROOT: string = fileURLToPath(new URL('../../', import.meta.url));
  * - `tls`: a service that needs certificate files, which `certificates.test.ts` renews.
  * - `cluster`: a service that is started three times, with the variables that its page gives.
  * - `express`: a node with its own transport, which `express-transport.test.ts` runs under faults.
- * - `broker`: a node on NATS, which `integration/brokers/guide.test.ts` runs under faults.
+ * - `broker`: a node on NATS or Redis, which `integration/brokers/guide.test.ts` runs under faults.
  * - `vitest`: a test file.
  */
 const KINDS = [

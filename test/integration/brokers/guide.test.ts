@@ -1,5 +1,5 @@
-// Runs the NATS program of transports.md and the ioredis example, from the packed package, in three processes.
-import { readFileSync, writeFileSync } from 'node:fs';
+// Runs the programs of transports.md and the Sentinel example, from the packed package, in three processes.
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { Redis } from 'ioredis';
@@ -32,7 +32,7 @@ const [directory, remove] = await makeDirectory();
 afterAll(remove);
 
 function install(program: Program, client: string, code: string) {
-  const project = join(directory, program.name);
+  const project = mkdtempSync(join(directory, program.name));
   installPackages(project, client);
   writeFileSync(join(project, 'main.mjs'), code);
   return {
@@ -45,7 +45,8 @@ function install(program: Program, client: string, code: string) {
 }
 
 const natsCode = recipesOf('src/docs/transports.md')('new NatsTransport').code;
-const redisCode = transformSync(readFileSync(join(ROOT, 'examples/ioredis.ts')), { loader: 'ts' }).code;
+const redisCode = recipesOf('src/docs/transports.md')('new RedisTransport').code;
+const sentinelCode = transformSync(readFileSync(join(ROOT, 'examples/ioredis.ts')), { loader: 'ts' }).code;
 const nats = {
   ...install(NATS, '@nats-io/transport-node', natsCode),
   scheme: 'nats',
@@ -53,6 +54,7 @@ const nats = {
   idle: 0,
 };
 const redis = { ...install(REDIS, 'ioredis', redisCode), scheme: 'redis', prefix: 'billing', idle: 1 };
+const withSentinel = install(REDIS, 'ioredis', sentinelCode);
 
 async function serve(context: TestContext, program: Program, ...more: string[]): Promise<Server> {
   const server = await Server.start({ ...program, args: (port) => [...program.args(port), ...more] });
@@ -152,7 +154,7 @@ describe.concurrent('there is a leader again after', () => {
       args: (port) => [file, '--sentinel', '--bind', '127.0.0.1', '--port', port],
     });
     const SENTINELS = JSON.stringify([{ host: '127.0.0.1', port: sentinel.port }]);
-    const example = redis.example({ ...DEFAULT_TIMING, SENTINELS });
+    const example = withSentinel.example({ ...DEFAULT_TIMING, SENTINELS });
     const runs = await startCluster(example, () => `redis://${primary.address}`, context.onTestFinished);
     primary.stall();
     await replicaSays('role:master');

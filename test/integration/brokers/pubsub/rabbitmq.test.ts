@@ -3,7 +3,7 @@ import { test } from 'vitest';
 import { freeAddress } from '../../../support/ports.js';
 import { hasRabbitMq, startRabbitMq } from '../../../support/servers/rabbitmq.js';
 import { proxyTo } from '../../../support/transports/proxy.js';
-import { BusProgram, CERT, KEY, LEADS, LOGIN, PASSWORD, REFUSED, SECRET, TRUST } from '../settings/suite.js';
+import { BusProgram, CERT, KEY, LEADS, LOGIN, PASSWORD, SECRET, TRUST } from '../settings/suite.js';
 import { expectToRecover, expectToSurvive, expectToSurviveSilence } from './suite.js';
 
 test.runIf(await hasRabbitMq())(
@@ -70,8 +70,7 @@ test.runIf(await hasRabbitMq())('the amqplib example logs in over TLS, and print
     ['default_pass', `<<"${PASSWORD}">>`],
   );
   await program.expectToFail(/ACCESS.REFUSED/, `amqp://billing:${SECRET}@${address}`);
-  await program.expectToSay(LEADS, `amqps://${LOGIN}@${secure}/%2F?ssl=true`, TRUST);
+  await program.expectToSay(LEADS, `amqps://${LOGIN}@${secure}/%2F`, TRUST);
   await program.expectToInsistOnTls('amqps', address);
   await program.expectToRefuseMistakes('amqp', address);
-  await program.expectToFail(REFUSED, `amqp://${LOGIN}@${address}?ssl=true`);
 });

@@ -12,7 +12,6 @@ import {
   LEADS,
   LOGIN,
   PASSWORD,
-  REFUSED,
   SECRET,
   serve,
   TRUST,
@@ -40,7 +39,7 @@ describe.runIf(await isInstalled('mosquitto'))('the mqtt.js example', () => {
         return ['-c', config];
       },
     });
-    await program.expectToSay(LEADS, `mqtts://${LOGIN}@${address}?ssl=true`, TRUST);
+    await program.expectToSay(LEADS, `mqtts://${LOGIN}@${address}`, TRUST);
     await program.expectToFail(/Not authorized/, `mqtts://billing:${SECRET}@${address}`, TRUST);
   });
 
@@ -55,6 +54,5 @@ describe.runIf(await isInstalled('mosquitto'))('the mqtt.js example', () => {
   test('refuses a URL that its client would misread', async () => {
     const { address } = await serve(MOSQUITTO);
     await program.expectToRefuseMistakes('mqtt', address);
-    await program.expectToFail(REFUSED, `mqtt://${LOGIN}@${address}?ssl=true`);
   });
 });

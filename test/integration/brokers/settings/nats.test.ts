@@ -10,8 +10,8 @@ describe.runIf(await isInstalled('nats-server'))('the NATS program', () => {
   test('starts on the one server of a list that is up', async () => {
     const [up, down] = [await serve(NATS), await serve(NATS)];
     await down.end();
-    await program.expectToSay(LEADS, `tcp://${up.address},nats://${down.address}`);
-    await program.expectToSay(LEADS, ` ${down.address}, [::ffff:127.0.0.1]:${up.port}, `, { NATS_TOKEN: '' });
+    await program.expectToSay(LEADS, `nats://${up.address},nats://${down.address}`);
+    await program.expectToSay(LEADS, `nats://${down.address}, nats://${up.address}`, { NATS_TOKEN: '' });
   });
 
   test('requires TLS of every server if one URL asks for it', async () => {
@@ -28,13 +28,15 @@ describe.runIf(await isInstalled('nats-server'))('the NATS program', () => {
     await program.expectToFail(/Authorization/, `tls://${address}`, { ...env, NATS_PASSWORD: SECRET });
   });
 
-  test('refuses credentials in a URL, an unknown scheme and an empty list', async () => {
+  test('refuses credentials or parameters in a URL, an unknown scheme and an empty list', async () => {
     const { address, port } = await serve(NATS);
     await program.expectToFail(REFUSED, `nats://${LOGIN}@localhost:${port}`);
     for (const url of [
       `nats://billing:${PASSWORD}@${address}`,
-      `${address},tls://${SECRET}@${address}`,
+      `nats://${address},tls://${SECRET}@${address}`,
       `nats+ssl://${address}`,
+      `nats://${SECRET}/${SECRET}@${address}`,
+      `nats://${address}?tls=true`,
       '',
     ])
       await program.expectToRefuse(url);

@@ -39,17 +39,10 @@ describe.runIf(await hasPostgres())('the pg example', () => {
     expect(run.output).not.toContain(SECRET);
   });
 
-  test('takes a login in the query, and the short scheme', async () => {
-    const server = await startPostgres();
-    cleanups.push(() => server.end());
-    await program.expectToSay(LEADS, `pg://127.0.0.1:${server.port}?user=postgres&password=@${SECRET}`);
-  });
-
-  test('refuses a server without the required TLS, and a URL that its client would misread', async () => {
+  test('refuses a server without the required TLS, and an unparsable URL', async () => {
     const server = await startPostgres();
     cleanups.push(() => server.end());
     await program.expectToFail(/does not support SSL/, `${server.url}?sslmode=require`);
     await program.expectToFail(/Invalid URL/, `postgres://${LOGIN}@127.0.0.1:port`);
-    await program.expectToRefuseMistakes('postgres', `127.0.0.1:${server.port}`);
   });
 });

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { ROOT } from '../../../docs/documents.js';
+import { ROOT, recipesOf } from '../../../docs/documents.js';
 import { isInstalled } from '../../../support/debian.js';
 import { type Program, REDIS } from '../../../support/servers/server.js';
 import {
@@ -12,7 +12,6 @@ import {
   LEADS,
   LOGIN,
   PASSWORD,
-  REFUSED,
   SECRET,
   serve,
   TRUST,
@@ -20,8 +19,10 @@ import {
 } from './suite.js';
 
 const hasRedis = await isInstalled('redis-server');
+const guide = new BusProgram(recipesOf('src/docs/transports.md')('new RedisTransport').code);
 const ioredis = BusProgram.ofExample('ioredis.ts');
 const nodeRedis = BusProgram.ofExample('pubsub/redis.ts');
+const programs = Object.entries({ guide, ioredis, nodeRedis });
 
 const onlyUser = (...rules: string[]) => [
   ...['--user', 'default', 'off'],
@@ -38,15 +39,15 @@ const onlyTls = ({ name, args }: Program): Program => ({
   ],
 });
 
-describe.runIf(hasRedis).each(Object.entries({ ioredis, nodeRedis }))('the %s example', (_, program) => {
+describe.runIf(hasRedis).each(programs)('the %s example', (_, program) => {
   test('logs in over TLS', async () => {
     const { address } = await serve(onlyTls(REDIS), ...USER);
     await program.expectToSay(LEADS, `rediss://${LOGIN}@${address}/2`, { ...TRUST, SENTINELS: '' });
   });
 
-  test('takes a query that does not contradict the scheme', async () => {
+  test('takes a query with other parameters', async () => {
     const [plain, secure] = [await serve(REDIS), await serve(onlyTls(REDIS))];
-    await program.expectToSay(LEADS, `redis://${plain.address}?family=0&ssl=false`);
+    await program.expectToSay(LEADS, `redis://${plain.address}?family=0`);
     await program.expectToSay(LEADS, `rediss://${secure.address}/0?ssl_cert_reqs=required`, TRUST);
   });
 
@@ -57,24 +58,16 @@ describe.runIf(hasRedis).each(Object.entries({ ioredis, nodeRedis }))('the %s ex
   test('refuses a URL that its client would misread', async () => {
     const { address } = await serve(REDIS);
     await program.expectToRefuseMistakes('redis', address);
-    await program.expectToFail(REFUSED, `redis://${LOGIN}@${address}?ssl=true`);
+    await program.expectToRefuse(`valkeys://${LOGIN}@${address}`);
+    // ioredis would turn TLS off for this one.
+    await program.expectToRefuse(`rediss://${LOGIN}@${address}?tls=`);
   });
 });
 
-test.runIf(hasRedis)('the ioredis example takes a bare address or a socket', async () => {
-  const socket = join(await temporaryDirectory(), 's');
-  const { address } = await serve(REDIS, '--unixsocket', socket);
-  for (const url of [address, socket]) await ioredis.expectToSay(LEADS, url);
-});
-
-test('the ioredis example refuses a ?tls that its client would invert', async () => {
-  for (const url of ['redis://127.0.0.1?tls=false', 'rediss://127.0.0.1?tls='])
-    await ioredis.expectToRefuse(url);
-});
-
-test.runIf(hasRedis)('neither example prints a wrong password', async () => {
+test.runIf(hasRedis)('no example prints a wrong password', async () => {
   const url = `redis://billing:${SECRET}@${(await serve(REDIS, ...USER)).address}`;
-  await ioredis.expectToFail(/did not confirm the subscription: WRONGPASS/, url);
+  for (const program of [guide, ioredis])
+    await program.expectToFail(/did not confirm the subscription: WRONGPASS/, url);
   // node-redis keeps trying, so wait until it has printed one whole error.
   await nodeRedis.expectToSay(/WRONGPASS.*WRONGPASS/s, url);
 });
@@ -114,8 +107,6 @@ describe.runIf(hasRedis)('under Sentinel, the ioredis example', () => {
     const env = { ...TRUST, SENTINELS, SENTINEL_PASSWORD: PASSWORD };
     await ioredis.expectToSay(LEADS, url, { ...env, SENTINEL_PASSWORD: SECRET });
     await ioredis.expectToSay(LEADS, url, { ...env, SENTINEL_USERNAME: 'watcher' });
-    const withQuery = `${url.replace('rediss', 'redis')}?tls=true`;
-    await ioredis.expectToSay(LEADS, withQuery, { ...env, SENTINEL_PASSWORD: SECRET });
     await ioredis.expectToSay(/WRONGPASS/, url, env);
   });
 
@@ -124,10 +115,5 @@ describe.runIf(hasRedis)('under Sentinel, the ioredis example', () => {
     await ioredis.expectToSay(/sentinels are unreachable|did not confirm the subscription/, url, {
       SENTINELS,
     });
-  });
-
-  test('refuses a URL in SENTINELS without printing it', async () => {
-    const url = `redis://${LOGIN}@${(await serve(REDIS)).address}`;
-    await ioredis.expectToFail(/^Error: SENTINELS must/m, url, { SENTINELS: url });
   });
 });

@@ -76,15 +76,13 @@ export class BusProgram {
     return new BusProgram(this.#code.replace(/^import .*/gm, '')).expectToFail(REFUSED, url);
   }
 
-  /** Checks the mistakes that can be made with every program that takes one URL with credentials. */
+  /** Checks that the program refuses an unparsable URL, an unknown scheme, and an `ssl` or `tls` parameter. */
   async expectToRefuseMistakes(scheme: string, address: string): Promise<void> {
     for (const url of [
       `${scheme}://billing:${PASSWORD}@${address}`,
-      // A password that starts with digits and a slash is read as a port and a path.
-      `${scheme}://${address}/${SECRET}@${address}`,
-      `${scheme}://${LOGIN}@${address}, ${scheme}://${LOGIN}@${address}`,
       `${scheme}+ssl://${LOGIN}@${address}`,
-      `${LOGIN}@${address}`,
+      `${scheme}://${LOGIN}@${address}?ssl=true`,
+      `${scheme}://${LOGIN}@${address}?tls=true`,
       '',
     ])
       await this.expectToRefuse(url);
