@@ -30,24 +30,31 @@ const raft = new RaftNode({
 await raft.start();
 console.log(`${ip} started`);
 
-await raft.whileLeader(async ({ signal, fencingToken }) => {
-  console.log(`elected with fencing token ${fencingToken}`);
-  for (let line = 1; !signal.aborted; line++) {
-    console.log(`working on line ${line}`);
-    await work(WORK_MS);
-    try {
-      const isWritten = await report.write(fencingToken, `line ${line} of ${ip}`);
-      console.log(isWritten ? `wrote line ${line}` : `rejected: token ${fencingToken} is stale`);
-      if (!isWritten) return;
-    } catch (error) {
-      // The store may be restarting. Throwing would reject whileLeader and end the process.
-      console.error(`could not write line ${line}: ${error}`);
+await raft.whileLeader(
+  async ({ signal, fencingToken }) => {
+    console.log(`elected with fencing token ${fencingToken}`);
+    for (let line = 1; !signal.aborted; line++) {
+      console.log(`working on line ${line}`);
+      await work(WORK_MS);
+      try {
+        const isWritten = await report.write(fencingToken, `line ${line} of ${ip}`);
+        console.log(isWritten ? `wrote line ${line}` : `rejected: token ${fencingToken} is stale`);
+        if (!isWritten) return;
+      } catch (error) {
+        // The store may be restarting. Throwing would hand over to a node with the same problem.
+        console.error(`could not write line ${line}: ${error}`);
+      }
     }
-  }
-});
+  },
+  { retry: true },
+);
 await report.close();
 
-function open(url: string): Promise<Guarded> {
-  if (url.startsWith('redis:')) return inRedis(url);
-  return url.startsWith('postgres:') ? inPostgres(url) : inS3(url);
+function open(text: string): Promise<Guarded> {
+  const url = URL.parse(text);
+  if (url?.protocol === 'redis:' || url?.protocol === 'rediss:') return inRedis(url.href);
+  if (url?.protocol === 'postgres:' || url?.protocol === 'postgresql:') return inPostgres(text);
+  // fetch() rejects a URL with a password, and quotes it in the error.
+  if ((url?.protocol === 'http:' || url?.protocol === 'https:') && !url.password) return inS3(text);
+  throw new Error('the last argument must be a Redis or PostgreSQL URL, or an HTTP URL without a password');
 }

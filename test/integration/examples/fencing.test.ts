@@ -14,6 +14,7 @@ import { freeAddresses } from '../../support/ports.js';
 import { type Run, runExample, until } from '../../support/runs.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 import { REDIS, Server } from '../../support/servers/server.js';
+import { proxyTo } from '../../support/transports/proxy.js';
 
 interface Store {
   readonly url: string;
@@ -72,9 +73,11 @@ async function startRelay(url: string): Promise<{ readonly url: string; setDown(
   };
 }
 
+const canStartRedis = await isInstalled('redis-server');
+const canStartPostgres = await hasPostgres();
 const KINDS = [
-  { name: 'Redis', isAvailable: await isInstalled('redis-server'), start: startRedis, open: inRedis },
-  { name: 'PostgreSQL', isAvailable: await hasPostgres(), start: startPostgres, open: inPostgres },
+  { name: 'Redis', isAvailable: canStartRedis, start: startRedis, open: inRedis },
+  { name: 'PostgreSQL', isAvailable: canStartPostgres, start: startPostgres, open: inPostgres },
   { name: 'an object store', isAvailable: true, start: startS3, open: inS3 },
 ];
 
@@ -167,4 +170,59 @@ test('the registry fencing example rejects a stale token', async () => {
   expect(await Promise.all([report.write(3, 'a'), report.write(3, 'b')])).toEqual([true, true]);
   expect(await report.write(2, 'late')).toBe(false);
   expect(await report.read()).toEqual({ token: 3, value: 'b' });
+});
+
+test('the registry fencing example rejects a stale token that races with a new one', async () => {
+  await using raft = new RaftNode({ ip: 'a', registry: true });
+  await raft.elect();
+  const report = inRegistry(raft);
+  // The first round creates the key, and the second replaces it.
+  for (const token of [3, 5]) {
+    const writes = [report.write(token, 'new'), report.write(token - 1, 'stale')];
+    expect(await Promise.all(writes)).toEqual([true, false]);
+    expect(await report.read()).toEqual({ token, value: 'new' });
+  }
+});
+
+describe('given a URL with a password, fencing.ts', () => {
+  const PASSWORD = 'hunter2';
+
+  async function runWith(scheme: string, rest: string): Promise<Run> {
+    const [ip = ''] = await freeAddresses(1);
+    return runExample('fencing.ts', [ip, ip, `${scheme}://postgres:${PASSWORD}@${rest}`]);
+  }
+
+  test.runIf(canStartPostgres)('writes to PostgreSQL for postgresql://', async () => {
+    const server = await startPostgres();
+    cleanups.push(() => server.end());
+    await using run = await runWith('postgresql', `127.0.0.1:${server.port}`);
+    await run.says(/wrote line|could not write/);
+    expect(run.output).toContain('wrote line 1');
+  });
+
+  test.runIf(canStartRedis)('starts a TLS handshake for rediss://', async () => {
+    const server = await Server.start(REDIS);
+    cleanups.push(() => server.end());
+    const proxy = await proxyTo(server.address);
+    let sent = '';
+    proxy.passed = (data) => (sent += data.toString('hex'));
+    await using run = await runWith('rediss', proxy.ip);
+    await until(
+      () => sent !== '' || run.output.includes('could not write'),
+      () => `a connection in\n${run.output}`,
+    );
+    expect(sent).toMatch(/^1603/);
+  });
+
+  test.each([
+    ['valkeys', '127.0.0.1'],
+    ['https', '127.0.0.1'],
+    ['redis', '127.0.0.1:port'],
+  ])('refuses %s://%s without printing the password', async (scheme, rest) => {
+    await using run = await runWith(scheme, rest);
+    await run.says(/Error: .*\n/);
+    expect(run.output).toMatch(/^Error: the last argument must/m);
+    expect(await run.ends()).toBe(1);
+    expect(run.output).not.toContain(PASSWORD);
+  });
 });
