@@ -1,6 +1,7 @@
 /**
  * A model for writing your own `SharedRecord`. For MySQL and MariaDB themselves, use `inMysql` from
- * `raftbeat/mysql`, which stores the same rows. To try this class, create the table first:
+ * `raftbeat/mysql`, which stores the same rows. To try this class, run the `CREATE_TABLE` statement below, and
+ * then pass the record to a replica:
  *
  *     const raft = new Replica({ record: new MysqlRecord(process.env.DATABASE_URL, 'billing') });
  *

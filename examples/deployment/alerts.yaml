@@ -107,7 +107,7 @@ groups:
       # When you remove or rename a schedule on purpose, silence the alert for that day. If your application removes
       # schedules at run time, exclude them with a matcher such as schedule!~"tenant-.*".
       # A replica that stands by (mayLead) does not count, so this also fires for a schedule that only the old stack has.
-      # OpenTelemetry reports -1 for a schedule that is gone. Version 0.4 reports only the next run.
+      # OpenTelemetry reports -1 for a schedule that is gone. A schedule is present if either metric reports it.
       - alert: ScheduleMissing
         expr: |
           max by (schedule) (max_over_time(raftbeat_schedule_lost_run{job="billing"}[1d])) >= 0

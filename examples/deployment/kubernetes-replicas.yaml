@@ -70,7 +70,7 @@ metadata:
 spec:
   scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: billing }
   minReplicas: 2
-  maxReplicas: 20 # each pod opens one database connection in addition to its pool
+  maxReplicas: 20 # besides its pool, each pod opens up to two database connections, or four with schedules
   metrics:
     - type: Resource
       resource:
