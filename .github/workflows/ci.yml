@@ -32,7 +32,9 @@ jobs:
           - { full: false, group: records, node: 20 }
           - { full: false, group: records, node: 22 }
           - { full: false, group: records, node: 26 }
-    runs-on: ubuntu-latest
+    # On Ubuntu 26.04, the host's AppArmor profile keeps Mosquitto from reading the tests' temporary configuration.
+    # A privileged container is not exempt.
+    runs-on: ubuntu-24.04
     container:
       # Debian as root. The tests install the servers that they need.
       image: node:${{ matrix.node }}-bookworm

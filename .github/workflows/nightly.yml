@@ -19,7 +19,8 @@ jobs:
       fail-fast: false
       matrix:
         part: [coverage, seeded-bugs, nacos, chaos, benchmarks, postgres-14, postgres-18, newest]
-    runs-on: ubuntu-latest
+    # Ubuntu 26.04 confines Mosquitto with AppArmor; see ci.yml.
+    runs-on: ubuntu-24.04
     container:
       image: node:24-bookworm
       # See ci.yml.

@@ -142,6 +142,7 @@ test.each([
   ['ci', ci.run],
   ['nightly', nightly.verify],
 ])('the containers of the %s workflow can run every test, and fail on a skip', (_, job) => {
+  expect(job['runs-on']).toBe('ubuntu-24.04');
   expect(job.container.options.split(' ')).toEqual(expect.arrayContaining(['--init', '--privileged']));
   expect(job.steps).toContainEqual({ run: '.github/install-micromamba.sh' });
   expect(job.env).toEqual({ FAIL_ON_SKIP: '1' });
