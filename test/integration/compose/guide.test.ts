@@ -62,7 +62,9 @@ describe.skipIf(!hasEngine)("the deployment guide's Compose project", () => {
     const [, commands] = /^```sh\n([^`]*compose up[^`]*)```/m.exec(
       readDocument('src/docs/deployment.md').text,
     )!;
-    await sh(commands!, { timeout: SETUP_TIMEOUT_MS });
+    // Install this checkout, even if the guide installs the published package.
+    const script = commands!.replace(/npm install \S*raftbeat\S*/, `npm install ./${basename(tarball())}`);
+    await sh(script, { timeout: SETUP_TIMEOUT_MS });
   }, SETUP_TIMEOUT_MS + 10_000);
 
   afterAll(async () => {
@@ -72,6 +74,11 @@ describe.skipIf(!hasEngine)("the deployment guide's Compose project", () => {
       for id in $(docker network ls ${IN_PROJECT}); do docker network rm $id; done`);
     if (ownsImage) await sh('docker image rm --force billing:latest');
     rmSync(DIRECTORY, { recursive: true });
+  });
+
+  test('runs this checkout, and not a published version', async () => {
+    const { packages } = JSON.parse(await sh('docker compose exec -T witness cat package-lock.json'));
+    expect(packages['node_modules/raftbeat'].resolved).toBe(`file:${basename(tarball())}`);
   });
 
   test('elects a server, which runs the job', async () => {
