@@ -5,11 +5,11 @@ import { forbidUnhandledRejections } from '../support/promises.js';
 import { fail, hang } from '../support/schedules/schedule-cluster.js';
 import { type Instance, type Kind, Service } from '../support/schedules/service.js';
 import { slowTest, sweep, sweepOr } from '../support/sweeps.js';
-import { readDocument } from './documents.js';
+import { readDocument, recipesOf } from './documents.js';
 
 forbidUnhandledRejections();
 
-const code = readDocument('examples/recipes/pool-check.mjs').text;
+const { code } = recipesOf('src/docs/operating-schedules.md')('checkPool');
 const timeoutMs = Number(/timeoutMs: (\w+)/.exec(code)?.[1]?.replaceAll('_', ''));
 const provider = readDocument('examples/recipes/nest-pool-check.ts')
   .text.replaceAll(/^import .*\n/gm, '')

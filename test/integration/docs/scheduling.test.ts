@@ -8,7 +8,6 @@ import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 
 const recipe = recipesOf('src/docs/scheduling.md');
 const operating = recipesOf('src/docs/operating-schedules.md');
-const poolCheck = { ...recipe('startJobs'), code: readDocument('examples/recipes/pool-check.mjs').text };
 const dueRows = { ...recipe('startJobs'), code: readDocument('examples/recipes/due-rows.mjs').text };
 
 describe.runIf(await hasPostgres())('with PostgreSQL', () => {
@@ -53,7 +52,7 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
     // Only the application's queries fail. raftbeat does not use `pool.query()`.
     const broken =
       "process.on('SIGUSR2', () => { pool.query = () => Promise.reject(new Error('pool is dead')); });";
-    const file = workspace.add({ ...poolCheck, code: broken + poolCheck.code });
+    const file = workspace.add(operating('async function checkPool', `${broken}\nasync function checkPool`));
     const env = await emptyDatabase();
     const first = workspace.run([file], env);
     await first.says(/sending the report/);
@@ -67,13 +66,10 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
     expect,
   }) => {
     await using workspace = await Workspace.create();
-    const code = poolCheck.code.replace('timeoutMs: 600_000', 'timeoutMs: 5_000');
+    const { code, ...snippet } = operating('timeoutMs: 600_000', 'timeoutMs: 5_000');
     const leak = "process.on('SIGUSR2', () => { for (let i = 0; i < 10; i++) pool.connect(); });";
     // Without the pool's own timeout, queries hang as they do on a silent connection.
-    const file = workspace.add({
-      ...poolCheck,
-      code: leak + code.replace(/connectionTimeoutMillis: \w+/, ''),
-    });
+    const file = workspace.add({ ...snippet, code: leak + code.replace(/connectionTimeoutMillis: \w+/, '') });
     const env = await emptyDatabase();
     const first = workspace.run([file], env);
     await first.says(/sending the report/);
