@@ -37,10 +37,10 @@ test('the README opens with one paragraph and a short program', () => {
   expect(readme.text).toMatch(/^# raftbeat\n\n.+\n\n```js cluster\n(?:.*\n){1,10}```/);
 });
 
-test("the README's table lists every page of the manual", () => {
+test("the README's table lists every page of the manual, except the one for 0.x", () => {
   const [, table = ''] = readme.text.split('\n## Documentation\n');
-  for (const { path } of DOCUMENTS.filter((document) => document.path.startsWith('src/docs/')))
-    expect(table).toContain(`](${path})`);
+  const pages = DOCUMENTS.map(({ path }) => path).filter((path) => path.startsWith('src/docs/'));
+  expect(pages.filter((path) => !table.includes(`](${path})`))).toEqual(['src/docs/upgrading-from-0.md']);
 });
 
 test('the list of examples links to every recipe', () => {

@@ -1,9 +1,11 @@
 // Checks the manual's answers to common questions.
+
 import { RaftNode } from 'raftbeat';
 import { startJobs } from 'raftbeat/jobs';
 import { inMemory, Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
+import { Calendar } from '../../src/schedule/calendar/calendar.js';
 import { A, B, C, H, L } from '../support/constants.js';
 import { fakeTimers } from '../support/fake-timers.js';
 import { EVERY_MINUTE, elected, KINDS } from '../support/schedules/service.js';
@@ -194,4 +196,22 @@ test.for([
   await Promise.all([raft.start(), vi.advanceTimersByTimeAsync(10_000)]);
   expect(job).toHaveBeenCalledOnce();
   await Promise.all([raft.stop(), vi.advanceTimersByTimeAsync(10_000)]);
+});
+
+test.each(['2027-01-31', '2027-02-28', '2028-02-29', '2027-04-30'])(
+  'L is the last day of the month: %s',
+  (day) => {
+    const first = Date.parse(`${day.slice(0, 8)}01`);
+    expect(new Calendar('0 3 L * *', 'UTC').next(first)).toBe(Date.parse(`${day}T03:00Z`));
+  },
+);
+
+test.each([35, 45])('a manual run at %d s does not overlap the regular run at 40 s', async (seconds) => {
+  const service = await elected('replicas', DEFAULTS);
+  service.add(LEASED, (_, instance) => instance.work(20_000));
+  await service.runTo(seconds);
+  await service.finish(service.leader.control.runNow());
+  await service.runTo(90);
+  const [first, second] = service.starts;
+  expect(second!.at - first!.at).toBeGreaterThanOrEqual(20_000);
 });
