@@ -19,6 +19,7 @@ export const RELEASED = [
   '0.9.0',
   '1.0.0-rc.1',
   '1.0.0-rc.2',
+  '1.0.0-rc.3',
 ] as const;
 export type Release = (typeof RELEASED)[number];
 
