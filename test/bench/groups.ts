@@ -15,20 +15,24 @@ const { values } = parseArgs({
   options: {
     groups: { type: 'string', default: '10000' },
     seconds: { type: 'string', default: '20' },
+    // Node 24 shrinks the heap about 9 and 19 s after balancing, which is not an idle cost.
+    settle: { type: 'string', default: '60' },
+    jobs: { type: 'boolean', default: false },
     kills: { type: 'string', default: '3' },
     json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-groups.json') },
   },
 });
 const groups = Number(values.groups);
 const seconds = Number(values.seconds);
+const settleSeconds = Number(values.settle);
 const kills = Number(values.kills);
 /** The election timeout of the `lan` preset. */
 const TIMEOUT_MS = 500;
-/** How long the groups get to become idle before a measurement. */
+/** How long the groups get to become idle before a host is killed. */
 const SETTLE_MS = 5_000;
 const PROGRAM = new URL('groups/member.mjs', import.meta.url).pathname;
 /** The time limit for the whole run. */
-const LIMIT_MS = 1_000 * (120 + seconds + 40 * kills);
+const LIMIT_MS = 1_000 * (120 + settleSeconds + seconds + 40 * kills);
 
 const directory = directoryOfRun();
 limitRun(LIMIT_MS);
@@ -56,7 +60,8 @@ report();
 process.exit();
 
 function newHost(ip: string, all: readonly string[], count: number): Worker<HostCalls> {
-  return new Worker<HostCalls>(PROGRAM, [ip, all.join(), directory, String(count)], ['--expose-gc']);
+  const args = [ip, all.join(), directory, String(count), String(values.jobs)];
+  return new Worker<HostCalls>(PROGRAM, args, ['--expose-gc']);
 }
 
 /** Measures the baseline heap size of a host without groups, in bytes. */
@@ -98,7 +103,7 @@ async function even(since: number): Promise<number> {
 
 async function atRest() {
   const all = [...hosts.values()];
-  await delay(SETTLE_MS);
+  await delay(1_000 * settleSeconds);
   const before = await Promise.all(all.map((host) => host.ask('messages')));
   const cpuBefore = all.map(({ pid }) => cpuMs(pid));
   const from = nowMs();

@@ -53,7 +53,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   groups: {
     programs: ['groups', 'groups/member'],
     needs: [],
-    short: ['--groups', '500', '--seconds', '2', '--kills', '1'],
+    short: ['--groups', '500', '--settle', '5', '--seconds', '2', '--kills', '1'],
   },
   registry: {
     programs: ['registry', 'registry/raftbeat-peer', 'registry/etcd-side'],

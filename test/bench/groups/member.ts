@@ -1,11 +1,12 @@
 /** A `RaftHost` with HTTP and a file store. */
+import { once } from 'node:events';
 import { FileGroupStore } from 'raftbeat/file';
 import { RaftHost } from 'raftbeat/host';
 import { HttpTransport } from 'raftbeat/http';
 import { serve } from '../../support/worker.js';
 import { nowMs } from '../failover/watch.js';
 
-const [ip = '', ips = '', directory = '', count = '0'] = process.argv.slice(2);
+const [ip = '', ips = '', directory = '', count = '0', hasJobs] = process.argv.slice(2);
 let messages = 0;
 
 class CountingTransport extends HttpTransport {
@@ -44,7 +45,10 @@ host.on('makeLeader', (_, { leader }) => counts(leader.ip, 1));
 const calls = {
   /** Joins all groups. */
   start: async (): Promise<void> => {
-    for (let at = 0; at < Number(count); at++) host.group(`tenant-${at}`);
+    for (let at = 0; at < Number(count); at++) {
+      const group = host.group(`tenant-${at}`);
+      if (hasJobs === 'true') void group.whileLeader(({ signal }) => once(signal, 'abort'), { retry: true });
+    }
     await host.start();
   },
   /** Returns how many groups each host leads, and the time since which every group has had a leader. */

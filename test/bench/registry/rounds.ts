@@ -112,7 +112,10 @@ export async function rounds(
   }
 }
 
-/** Returns the medians across rounds, and the ratios to etcd and to each variant's base. */
+/**
+ * Returns the rates and latencies across rounds, and the ratios to etcd and to each variant's base. A rate is a
+ * mean, so that dividing two rates gives their ratio.
+ */
 export function summary(results: readonly Result[]): readonly Record<string, string | number>[] {
   return results.map(({ side, writers, etcd, base }) => {
     const all = (field: keyof Load, of: Side = side): number[] =>
@@ -122,7 +125,7 @@ export function summary(results: readonly Result[]): readonly Record<string, str
     return {
       writers,
       side,
-      'ops/s': Math.round(median(all('opsPerSecond'))),
+      'ops/s': Math.round(sum(all('opsPerSecond')) / all('opsPerSecond').length),
       'p50 ms': median(all('p50')).toFixed(2),
       'p99 ms': median(all('p99')).toFixed(2),
       'ops/s : etcd': ratio('opsPerSecond', etcd),
