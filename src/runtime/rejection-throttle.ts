@@ -11,7 +11,9 @@ const MAX_FAILURES_PER_TURN = 100;
 export class RejectionThrottle {
   readonly #clock: Clock;
   #failures = 0;
-  #nextTurn: Promise<void> | null = null;
+  /** Resumes the calls whose rejections are delayed. */
+  readonly #delayed: (() => void)[] = [];
+  #channel: InstanceType<typeof MessageChannel> | null = null;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -19,37 +21,44 @@ export class RejectionThrottle {
 
   /** Calls `call` synchronously. After many failures in one turn of the event loop, a rejection waits for the next. */
   async run<T>(call: () => Promise<T>): Promise<T> {
-    // Decide before the call, so that concurrent calls that fail together are not delayed, and keep their order.
-    const isThrottled = this.#failures >= UNWATCHED_FAILURES + MAX_FAILURES_PER_TURN;
+    // Concurrent calls that fail together began before the limit, so they are not delayed, and keep their order.
+    const wasThrottled = this.#isThrottled;
     try {
       return await call();
     } catch (error) {
-      if (isThrottled) await this.#yield();
-      else if (++this.#failures === UNWATCHED_FAILURES) this.#clock.afterMail(() => this.#reset());
+      if (wasThrottled && this.#isThrottled) await this.#delay();
+      else if (++this.#failures === UNWATCHED_FAILURES) this.#watchTurn();
       throw error;
     }
   }
 
-  #yield(): Promise<void> {
-    this.#nextTurn ??= nextTurn(this.#clock).then(() => {
-      this.#nextTurn = null;
-      this.#reset();
+  get #isThrottled(): boolean {
+    return this.#failures >= UNWATCHED_FAILURES + MAX_FAILURES_PER_TURN;
+  }
+
+  /** Keeps throttling while the loop lasts. A new burst of slow tries in every turn would still stall an election. */
+  #watchTurn(): void {
+    this.#clock.afterMail(() => {
+      if (this.#delayed.length === 0) this.#failures = 0;
+      else this.#watchTurn();
+      this.#release();
     });
-    return this.#nextTurn;
   }
 
-  #reset(): void {
-    this.#failures = 0;
+  /** Fake timers can hold `afterMail` back forever, but they do not replace `MessageChannel`. */
+  #delay(): Promise<void> {
+    if (this.#channel === null) {
+      this.#channel = new MessageChannel();
+      this.#channel.port1.addEventListener('message', () => this.#release());
+      this.#channel.port1.start();
+      this.#channel.port2.postMessage(null);
+    }
+    return new Promise((resolve) => this.#delayed.push(resolve));
   }
-}
 
-/** Fake timers can hold `afterMail` back forever, but they do not replace `MessageChannel`. */
-function nextTurn(clock: Clock): Promise<void> {
-  const { port1, port2 } = new MessageChannel();
-  return new Promise<void>((resolve) => {
-    clock.afterMail(resolve);
-    port1.addEventListener('message', () => resolve());
-    port1.start();
-    port2.postMessage(null);
-  }).finally(() => port1.close());
+  #release(): void {
+    this.#channel?.port1.close();
+    this.#channel = null;
+    for (const resume of this.#delayed.splice(0)) resume();
+  }
 }

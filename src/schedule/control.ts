@@ -74,7 +74,7 @@ export interface ScheduleControl {
  * controls keep working after the schedule is aborted.
  *
  * @throws RaftError `BAD_OPTION` if there is no such schedule. That includes a schedule that has ended because
- *   `raft` has stopped
+ *   `raft` has stopped. The error is synchronous, so call this function before a retry loop, not inside it
  *
  * @example
  * ```ts

@@ -27,15 +27,39 @@ test('occasional failures schedule nothing', async () => {
   expect(queued).toEqual([]);
 });
 
-test('each burst delays one rejection, which arrives although the clock stands still', async () => {
-  const { fail } = setUp();
+test('after a burst, each rejection is delayed, and arrives although the clock stands still', async () => {
+  const { fail, queued } = setUp();
   const delayed = [];
-  for (let at = 1; at <= 300; at++) {
+  for (let at = 1; at <= 123; at++) {
     const call = fail();
     if (!(await isImmediate(call))) delayed.push(at);
     expect(await call).toBe(failure);
   }
-  expect(delayed).toEqual([121, 242]);
+  expect(delayed).toEqual([121, 122, 123]);
+  expect(queued).toHaveLength(1);
+});
+
+test('a loop gets one try per turn, until a turn passes without a failure', async () => {
+  const { fail, failMany, turn } = setUp();
+  await failMany(120);
+  for (let turns = 0; turns < 3; turns++) {
+    const call = fail();
+    expect(await isImmediate(call)).toBe(false);
+    turn();
+    expect(await isImmediate(call)).toBe(true);
+  }
+  turn();
+  expect(await isImmediate(fail())).toBe(true);
+});
+
+test('a call that fails after the burst is over is not delayed', async () => {
+  const { throttle, failMany, turn } = setUp();
+  await failMany(120);
+  const call = throttle.run(() => {
+    turn();
+    return Promise.reject(failure);
+  });
+  expect(await isImmediate(call.catch(() => {}))).toBe(true);
 });
 
 test('failures in different turns do not add up', async () => {
