@@ -264,11 +264,11 @@ export class Reports {
   }
 
   /** Warns once. This wait is a sign of an outage, so it is a warning even with a logger. */
-  stopWaitsForResult(run: Run, runLeaseMs: number, cause: unknown): void {
+  stopWaitsForResult(run: Run, cause: unknown = 'its record has not responded'): void {
     if (this.#hasExplainedStop) return;
     this.#hasExplainedStop = true;
-    const text = `cannot store the result of ${attemptOf(run)}, so stop() waits for up to ${runLeaseMs} ms (runLeaseMs) to keep the run from being repeated`;
-    this.warn('STOP_DELAYED', `${text}: ${reasonOf(cause)}`);
+    const text = `has not stored the result of ${attemptOf(run)}. To keep that run from being repeated, a graceful stop() keeps trying for about runLeaseMs, or longer if calls time out`;
+    this.warn('STOP_DELAYED', `${text}. Cause: ${reasonOf(cause)}`);
   }
 
   /** @param isFault false for runs that a pause has skipped */

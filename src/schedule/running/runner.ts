@@ -82,8 +82,8 @@ export class Runner implements Task, ActiveRunner {
   #isWriting = false;
   /** The last write whose outcome is unknown. */
   #inDoubt: Transition | null = null;
-  /** How many calls to `#step` in a row have failed, and since when. */
-  #failures: { count: number; readonly since: number; hasWarned?: boolean } | null = null;
+  /** How many calls to `#step` in a row have failed, since when, and why the last one did. */
+  #failures: { count: number; readonly since: number; cause?: unknown; hasWarned?: boolean } | null = null;
   /**
    * Whether this node, after losing leadership, has stopped trying to store the result of its job attempt.
    * The node tries to store the result again if it is re-elected.
@@ -147,6 +147,7 @@ export class Runner implements Task, ActiveRunner {
     const run = this.#attempt?.leasedRun;
     if (this.#hooks.isRunning()) return;
     if (run) this.#schedule.reports.stopWaits(run, this.#schedule.timeoutMs);
+    this.#explainStopHold();
     // The process may exit as soon as `stop()` resolves, so an event can no longer wait for the store.
     this.#attempt?.announce(this.#schedule.seen.state);
   }
@@ -441,6 +442,7 @@ export class Runner implements Task, ActiveRunner {
     this.#failures ??= { count: 0, since: clock.now() };
     const failures = this.#failures;
     const count = ++failures.count;
+    failures.cause = cause;
     const isQuiet = hasCode(cause, 'CONFLICT') && count < MAX_QUIET_CONFLICTS;
     const attempt = this.#attempt;
     // Retry a leased attempt's writes often, or the backoff would use up what an outage leaves of the lease.
@@ -457,9 +459,14 @@ export class Runner implements Task, ActiveRunner {
         this.#giveUp(cause);
     } else if (this.#leader !== null && !isQuiet) reports.stateUnavailable(cause);
     this.#updateHolds();
-    if (attempt?.unsaved && this.#stopHold.isOn && !isQuiet && !this.#hooks.isRunning())
-      reports.stopWaitsForResult(attempt.unsaved, runLeaseMs, cause);
+    if (!isQuiet) this.#explainStopHold();
     if (!this.#hasGivenUp) await this.#sleep({ forMs });
+  }
+
+  #explainStopHold(): void {
+    const run = this.#attempt?.unsaved;
+    if (run && this.#stopHold.isOn && !this.#hooks.isRunning())
+      this.#schedule.reports.stopWaitsForResult(run, this.#failures?.cause);
   }
 
   /** How long a former leader keeps trying to store a result. */

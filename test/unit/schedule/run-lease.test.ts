@@ -70,11 +70,22 @@ describe.each(sweepOr<readonly Kind[]>(['replicas', 'groups'], ['replicas']))(
       void holder.process.stop();
       await service.runTo(30);
       expect(service.messages('STOP_DELAYED')).toEqual([
-        expect.stringMatching(/cannot store the result of attempt 1 .* up to 60000 ms .*ECONNREFUSED/),
+        expect.stringMatching(/has not stored the result of attempt 1 .*runLeaseMs.*ECONNREFUSED/),
       ]);
       service.isRecordDown = false;
       expect(await stop()).toBeLessThan(33);
       expect(service.record.value).toContain('"succeeded"');
+    });
+
+    test('stop() explains at once that it waits for a record that does not respond', async () => {
+      const job: Job = (_, instance) => instance.work(2_000);
+      const { service, holder, resign } = await running(kind, job, { runLeaseMs: 60_000 });
+      await resign();
+      vi.spyOn(holder.record!, 'swap').mockImplementation(hang);
+      await service.runTo(8);
+      void holder.process.stop();
+      await service.runTo(8.5);
+      expect(service.messages('STOP_DELAYED')).toEqual([expect.stringContaining('has not responded')]);
     });
 
     test('a handover that waits only for a result does not blame a running job', async () => {
@@ -85,7 +96,9 @@ describe.each(sweepOr<readonly Kind[]>(['replicas', 'groups'], ['replicas']))(
       expect(service.messages('SLOW_JOB')).toEqual([
         expect.stringMatching(/^(jobs: )?a schedule has not stored its state \d+ ms into a handover/),
       ]);
-      expect(service.messages('STOP_DELAYED')).toEqual([expect.stringContaining('cannot store the result')]);
+      expect(service.messages('STOP_DELAYED')).toEqual([
+        expect.stringContaining('has not stored the result'),
+      ]);
     });
 
     test('a timeout ends the wait of stop(), which the logger explains', async () => {
