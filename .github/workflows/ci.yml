@@ -33,7 +33,7 @@ jobs:
           - { full: false, group: records, node: 22 }
           - { full: false, group: records, node: 26 }
     # On Ubuntu 26.04, the host's AppArmor profile keeps Mosquitto from reading the tests' temporary configuration.
-    # A privileged container is not exempt.
+    # The profile also applies inside a container.
     runs-on: ubuntu-24.04
     container:
       # Debian as root. The tests install the servers that they need.
