@@ -78,7 +78,8 @@ test('neither a batch that fails together nor a later success is delayed', async
 
 test('a virtual clock releases delayed rejections in order, and their one channel is closed', async () => {
   const close = vi.spyOn(MessagePort.prototype, 'close');
-  onTestFinished(() => close.mockRestore());
+  const post = vi.spyOn(MessagePort.prototype, 'postMessage');
+  onTestFinished(() => void vi.restoreAllMocks());
   const { fail, failMany, turn } = setUp();
   await failMany(120);
   const order: number[] = [];
@@ -87,5 +88,6 @@ test('a virtual clock releases delayed rejections in order, and their one channe
   turn();
   expect(await isImmediate(delayed)).toBe(true);
   expect(order).toEqual([0, 1, 2]);
+  expect(post).toHaveBeenCalledOnce();
   expect(close).toHaveBeenCalledOnce();
 });

@@ -88,6 +88,17 @@ describe.each(sweepOr<readonly Kind[]>(['replicas', 'groups'], ['replicas']))(
       expect(service.messages('STOP_DELAYED')).toEqual([expect.stringContaining('has not responded')]);
     });
 
+    test('one write conflict during stop() is not reported as a delay', async () => {
+      const { service, holder, stop } = await running(kind);
+      void holder.process.stop();
+      await service.runTo(19.9);
+      service.problems.length = 0;
+      const swap = vi.spyOn(holder.record!, 'swap').mockResolvedValueOnce(false);
+      await stop();
+      expect(swap.mock.calls[0]?.[1]).toContain('"succeeded"');
+      expect(service.messages('STOP_DELAYED')).toEqual([]);
+    });
+
     test('a handover that waits only for a result does not blame a running job', async () => {
       const { service, stop } = await running(kind, (_, instance) => instance.work(2_000));
       service.isRecordDown = true;
