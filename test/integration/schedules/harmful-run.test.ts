@@ -57,7 +57,7 @@ describe.runIf(await hasPostgres())('if a canceled job ignores its signal', () =
     await worker.says(/JOB_NOT_RUNNING.*first end its child processes and database statements/);
     process.kill(child);
     await expect.poll(() => isAlive(child)).toBe(false);
-    for (const { pid } of await statements()) await admin.query(END.replace('PID', pid));
+    for (const { pid } of await statements()) await admin.query(END.replace('123', pid));
     worker.signal('SIGKILL');
     await worker.ends();
     expect(shown()).toEqual(['canceling']);
