@@ -107,7 +107,7 @@ describe('the recipe for node:cluster', () => {
     ['has stopped its node', 'await raft.stop(); process.disconnect();'],
   ])('does not blame the primary in a worker that %s', async (_what, ending) => {
     await using workspace = await Workspace.create();
-    const code = recipe.code.replace(/await raft\.whileLeader[\s\S]*\}\);/, ending);
+    const code = recipe.code.replace(/await raft\.whileLeader[\s\S]*\);/, ending);
     const run = workspace.run([workspace.add({ ...recipe, code })]);
     expect([await run.ends(), run.stderr]).toEqual([0, '']);
   });
