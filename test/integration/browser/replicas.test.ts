@@ -19,6 +19,8 @@ async function startReplica(env: NodeJS.ProcessEnv) {
   const run = new Run(args, { ...env, PORT: new URL(origin).port, RAFTBEAT_UI_TOKEN: TOKEN });
   onTestFinished(() => run[Symbol.asyncDispose]());
   await run.says(/listening/);
+  // Until its first read, a replica reports that the state cannot be read, and the page would show that.
+  await expect.poll(async () => (await statusAt(`${origin}/jobs`)).unreadable).toBeUndefined();
   return { origin, run };
 }
 
@@ -52,6 +54,9 @@ test.runIf(await hasPostgres())(
     await a.run.says(/gave up on the run/);
 
     const origins = [a.origin, b.origin, c.origin];
+    // Followers learn of the last attempt at their next poll.
+    for (const origin of origins)
+      await expect.poll(async () => (await statusAt(`${origin}/jobs`)).attempts[2]?.result).toBe('failed');
     const base = await startProxy(origins);
     const url = `${base}/jobs`;
     await page.goto(url);
