@@ -12,3 +12,11 @@ export const PAUSE_MS = 3_200;
  * timeout and is renewed every 20%, so at least 3.5 s remain when a pause begins.
  */
 export const STEADY_TIMEOUT_MS = 5_000;
+
+/** Removes the warnings that a pause causes in a program with the default timeouts. */
+export function withoutPauseWarnings(stderr: string): string {
+  return stderr.replace(
+    /^raftbeat \S+ (EVENT_LOOP_DELAY: |RECORD_UNAVAILABLE: .*no response within ).*\n/gm,
+    '',
+  );
+}

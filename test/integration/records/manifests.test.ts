@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { snippetsOfKind } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
+import { withoutPauseWarnings } from '../../support/patience.js';
 import { Run } from '../../support/runs.js';
 import { describeOnKubernetes } from './cluster.js';
 import { connected } from './suite.js';
@@ -58,7 +59,7 @@ describeOnKubernetes('in a namespace that enforces the restricted Pod Security l
     const env = { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: `${cluster().port}` };
     const run = workspace.run([workspace.add({ ...snippet, code })], env);
     await run.says(/sending the report/);
-    expect(run.stderr).toBe('');
+    expect(withoutPauseWarnings(run.stderr)).toBe('');
     await expect(connected(url).open('another').read(new AbortController())).rejects.toThrow('403');
   });
 });

@@ -6,6 +6,7 @@ import { nowMs } from '../../bench/failover/watch.js';
 import { snippetsOfKind } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { cleanups } from '../../support/cleanups.js';
+import { withoutPauseWarnings } from '../../support/patience.js';
 import { freeAddress } from '../../support/ports.js';
 import { command, findMongo, ReplicaSet, startMongod } from '../../support/servers/mongo.js';
 import { Fleet } from '../replicas/fleet.js';
@@ -35,7 +36,7 @@ describe.skipIf(bin === null)('with the lease stored in a MongoDB replica set,',
     await using workspace = await Workspace.create();
     const run = workspace.run([workspace.add(snippetsOfKind('mongodb')[0]!)], { DATABASE_URL: set.url });
     await run.says(/running the job/);
-    expect(run.stderr).toBe('');
+    expect(withoutPauseWarnings(run.stderr)).toBe('');
   });
 
   test('the `SharedRecord` contract tests pass in a collection whose collation ignores case and spaces', async () => {

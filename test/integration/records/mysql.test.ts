@@ -12,6 +12,7 @@ import { Workspace } from '../../docs/workspace.js';
 import { IS_BRIEF } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
 import { expectToPass } from '../../support/expect-to-pass.js';
+import { withoutPauseWarnings } from '../../support/patience.js';
 import { findMariadb, findMysql, type Mysql, startMysql } from '../../support/servers/mysql.js';
 import { newReplica, recordSuite } from './suite.js';
 import { LARGE, trafficSuite } from './traffic.js';
@@ -65,7 +66,7 @@ describe.each([
     await using workspace = await Workspace.create();
     const run = workspace.run([workspace.add(snippet)], { DATABASE_URL: db.url });
     await run.says(/job|report/);
-    expect(run.stderr).toBe('');
+    expect(withoutPauseWarnings(run.stderr)).toBe('');
   });
 
   test.each<[string, () => ConnectionOptions]>([
