@@ -168,7 +168,7 @@ export function register(
         onError: (error) => events.emit('error', error),
         log,
         failedRuns: shared.failedRuns,
-        wallNow: () => clock.wallNow(),
+        clock,
       },
       options.maxAbandoned,
     ),

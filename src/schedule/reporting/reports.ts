@@ -1,4 +1,5 @@
 import { RaftError } from '../../core/errors.js';
+import type { Clock } from '../../runtime/clock.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { reasonOf } from '../../runtime/reason.js';
 import type { AttemptFields } from '../../runtime/reporting/logger.js';
@@ -15,6 +16,9 @@ export const iso = (ms: number): string => new Date(ms).toISOString();
 /** A rolling deploy can interrupt a run twice. More interruptions may be crashes that look like deploys. */
 const SUSPICIOUS_HANDOVERS = 3;
 
+/** Longer than a healthy write, and short enough that the warning precedes the SIGKILL of a container runtime. */
+const SLOW_RESULT_MS = 1_000;
+
 const CRASH_ADVICE =
   '. If the process is stopping after an uncaught error, it must call stop({ crashed: true }), or the crash counts as a deploy';
 
@@ -29,7 +33,7 @@ export interface ReportSinks {
   readonly onError: (error: RaftError) => void;
   readonly log: ScheduleLog | undefined;
   readonly failedRuns: FailedRuns;
-  readonly wallNow: () => number;
+  readonly clock: Pick<Clock, 'setTimer' | 'wallNow'>;
 }
 
 interface LocalLoss {
@@ -61,6 +65,7 @@ export class Reports {
   /** The attempt whose retry this node last announced, unless it has withdrawn that announcement. */
   #announcedRetry: Run | null = null;
   #hasExplainedStop = false;
+  #cancelStopWarning: (() => void) | null = null;
   #failedInARow = 0;
   readonly #counts = { succeeded: 0, failed: 0, interrupted: 0 };
 
@@ -263,8 +268,22 @@ export class Reports {
     else log(this.#name, this.#message(text));
   }
 
-  /** Warns once. This wait is a sign of an outage, so it is a warning even with a logger. */
-  stopWaitsForResult(run: Run, cause: unknown = 'its record has not responded'): void {
+  /**
+   * Warns if `stop()` keeps waiting to store the result of `run`. Null ends the wait.
+   * @param cause why the last try failed, if it did
+   */
+  stopWaitsForResult(run: Run | null, cause: unknown): void {
+    const { clock } = this.#sinks;
+    if (run !== null)
+      this.#cancelStopWarning ??= clock.setTimer(() => this.resultDelaysStop(run, cause), SLOW_RESULT_MS);
+    else {
+      this.#cancelStopWarning?.();
+      this.#cancelStopWarning = null;
+    }
+  }
+
+  /** Warns once. This delay is a sign of an outage, so it is a warning even with a logger. */
+  resultDelaysStop(run: Run, cause: unknown = 'its record has not responded'): void {
     if (this.#hasExplainedStop) return;
     this.#hasExplainedStop = true;
     const text = `has not stored the result of ${attemptOf(run)}. To keep that run from being repeated, a graceful stop() keeps trying for about runLeaseMs, or longer if calls time out`;
@@ -318,7 +337,7 @@ export class Reports {
   }
 
   #noteLoss(scheduledAtMs: number | null): void {
-    this.#lastLost = { atMs: this.#sinks.wallNow(), scheduledAtMs };
+    this.#lastLost = { atMs: this.#sinks.clock.wallNow(), scheduledAtMs };
   }
 
   #emitFailure(run: Run, message: string, cause: unknown): void {

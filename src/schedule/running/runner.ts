@@ -147,7 +147,7 @@ export class Runner implements Task, ActiveRunner {
     const run = this.#attempt?.leasedRun;
     if (this.#hooks.isRunning()) return;
     if (run) this.#schedule.reports.stopWaits(run, this.#schedule.timeoutMs);
-    this.#explainStopHold();
+    this.#watchStopHold();
     // The process may exit as soon as `stop()` resolves, so an event can no longer wait for the store.
     this.#attempt?.announce(this.#schedule.seen.state);
   }
@@ -459,14 +459,19 @@ export class Runner implements Task, ActiveRunner {
         this.#giveUp(cause);
     } else if (this.#leader !== null && !isQuiet) reports.stateUnavailable(cause);
     this.#updateHolds();
-    if (!isQuiet) this.#explainStopHold();
+    const awaited = this.#awaitedResult;
+    if (awaited !== null && !isQuiet) reports.resultDelaysStop(awaited, cause);
     if (!this.#hasGivenUp) await this.#sleep({ forMs });
   }
 
-  #explainStopHold(): void {
-    const run = this.#attempt?.unsaved;
-    if (run && this.#stopHold.isOn && !this.#hooks.isRunning())
-      this.#schedule.reports.stopWaitsForResult(run, this.#failures?.cause);
+  /** The result that `stop()` is waiting to store, or null if there is none. */
+  get #awaitedResult(): Run | null {
+    const run = this.#attempt?.unsaved ?? null;
+    return this.#stopHold.isOn && !this.#hooks.isRunning() ? run : null;
+  }
+
+  #watchStopHold(): void {
+    this.#schedule.reports.stopWaitsForResult(this.#awaitedResult, this.#failures?.cause);
   }
 
   /** How long a former leader keeps trying to store a result. */
@@ -495,6 +500,7 @@ export class Runner implements Task, ActiveRunner {
     const hasResult = (attempt?.unsaved?.result ?? 'running') !== 'running';
     this.#handoverHold.set(isPending && !attempt?.leasedRun);
     this.#stopHold.set(isPending && hasResult && attempt?.isLeased === true);
+    this.#watchStopHold();
   }
 
   #sleep(time: { readonly untilMs: number } | { readonly forMs: number }): Promise<void> {

@@ -2,7 +2,7 @@ import type { RaftGroup } from 'raftbeat/host';
 import type { SharedRecord } from 'raftbeat/replicas';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { forbidUnhandledRejections } from '../../support/promises.js';
+import { forbidUnhandledRejections, gate } from '../../support/promises.js';
 import { fail, hang, iso } from '../../support/schedules/schedule-cluster.js';
 import {
   EVERY_MINUTE,
@@ -77,15 +77,65 @@ describe.each(sweepOr<readonly Kind[]>(['replicas', 'groups'], ['replicas']))(
       expect(service.record.value).toContain('"succeeded"');
     });
 
-    test('stop() explains at once that it waits for a record that does not respond', async () => {
-      const job: Job = (_, instance) => instance.work(2_000);
-      const { service, holder, resign } = await running(kind, job, { runLeaseMs: 60_000 });
+    /** Calls `stop()` on a former leader at 8 s. Its run ends at `endsAt`, and its writes call `beforeSwap`. */
+    async function stopping(endsAt: number, beforeSwap: (holder: Instance) => Promise<unknown>) {
+      const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+      const end = gate();
+      const { service, holder, resign } = await running(
+        kind,
+        () => end.shut,
+        { runLeaseMs: 60_000 },
+        { logger },
+      );
       await resign();
-      vi.spyOn(holder.record!, 'swap').mockImplementation(hang);
+      await service.runTo(6.9);
+      const swap = holder.record!.swap.bind(holder.record);
+      vi.spyOn(holder.record!, 'swap').mockImplementation((...args) =>
+        beforeSwap(holder).then(() => swap(...args)),
+      );
+      holder.clock.setTimer(end.open, endsAt * 1_000 - service.world.now);
       await service.runTo(8);
       void holder.process.stop();
-      await service.runTo(8.5);
-      expect(service.messages('STOP_DELAYED')).toEqual([expect.stringContaining('has not responded')]);
+      return service;
+    }
+
+    test.each([
+      { endsAt: 7, warnsAt: 9 },
+      { endsAt: 8, warnsAt: 9 },
+      { endsAt: 10, warnsAt: 11 },
+    ])(
+      'stop() waits 1 s for a silent record, and warns once (the run ends at $endsAt s)',
+      async ({ endsAt, warnsAt }) => {
+        const service = await stopping(endsAt, hang);
+        await service.runTo(warnsAt - 0.1);
+        expect(service.messages('STOP_DELAYED')).toEqual([]);
+        await service.runTo(warnsAt + 0.2);
+        expect(service.messages('STOP_DELAYED')).toEqual([expect.stringContaining('has not responded')]);
+        await service.runTo(35);
+        expect(service.messages('STOP_DELAYED')).toHaveLength(1);
+      },
+    );
+
+    test.each([7.9, 8, 10])(
+      'stop() does not warn of a result that is stored in time (the run ends at %s s)',
+      async (endsAt) => {
+        const service = await stopping(endsAt, (holder) => holder.work(700));
+        await service.runTo(15);
+        expect(service.record.value).toContain('"succeeded"');
+        expect(service.messages('STOP_DELAYED')).toEqual([]);
+      },
+    );
+
+    test('stop() reports a failed write of the result at once', async () => {
+      const service = await stopping(10, () => Promise.reject(new Error('ECONNRESET')));
+      await service.runTo(10.2);
+      expect(service.messages('STOP_DELAYED')).toEqual([expect.stringContaining('ECONNRESET')]);
+    });
+
+    test('stop() names an earlier failure while the retry gets no response', async () => {
+      const service = await stopping(7, vi.fn(hang).mockRejectedValueOnce(new Error('ECONNRESET')));
+      await service.runTo(9.2);
+      expect(service.messages('STOP_DELAYED')).toEqual([expect.stringContaining('ECONNRESET')]);
     });
 
     test('one write conflict during stop() is not reported as a delay', async () => {
