@@ -1,5 +1,6 @@
 interface BuiltIns {
   readonly Date: Date;
+  readonly DOMException: Error;
   readonly Error: Error;
   readonly Map: Map<string, unknown>;
   readonly Promise: Promise<unknown>;

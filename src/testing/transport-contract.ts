@@ -436,9 +436,10 @@ async function outcomeOf(promise: Promise<unknown>, what: string): Promise<Promi
 async function checkRejects(promise: Promise<unknown>, what: string): Promise<void> {
   const outcome = await outcomeOf(promise, what);
   check(outcome.status === 'rejected', `${what} should reject, but resolved`);
+  const { reason } = outcome;
   check(
-    outcome.reason instanceof Error || isBuiltIn(outcome.reason, 'Error'),
-    `${what} should reject with an Error, got ${outcome.reason}`,
+    reason instanceof Error || isBuiltIn(reason, 'Error') || isBuiltIn(reason, 'DOMException'),
+    `${what} should reject with an Error, got ${reason}`,
   );
 }
 

@@ -4,7 +4,8 @@ const { setTimeout: sleep } = require('node:timers/promises');
 const { MemoryNetwork, RaftNode } = require('raftbeat');
 const { fromEnv } = require('raftbeat/env');
 const { schedule } = require('raftbeat/schedule');
-const { simulate } = require('raftbeat/testing');
+const { simulate, transportContract } = require('raftbeat/testing');
+const { RpcTransport } = require('./rpc-transport.js');
 
 jest.setTimeout(60_000);
 afterEach(() => jest.useRealTimers());
@@ -56,4 +57,12 @@ test('a scheduled job fails over to another node under fake timers', async () =>
 test('the simulator runs under Jest', async () => {
   const { elections, violations } = await simulate({ seed: 7, peers: 3, hours: 0.002, registry: true });
   expect([elections > 0, violations]).toEqual([true, []]);
+});
+
+describe("the README's transport", () => {
+  async function create(count) {
+    const ips = Array.from({ length: count }, (_, index) => `node-${index}`);
+    return { ips, transports: ips.map(() => new RpcTransport()), async dispose() {} };
+  }
+  test.each(transportContract({ create }))('$name', ({ run }) => expect(run()).resolves.toBeUndefined());
 });

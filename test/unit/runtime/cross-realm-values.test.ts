@@ -2,9 +2,10 @@
 // `instanceof`.
 import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
-import { RaftNode } from 'raftbeat';
+import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
 import { controlSchedule, schedule } from 'raftbeat/schedule';
+import { transportContract } from 'raftbeat/testing';
 import { afterEach, expect, test, vi } from 'vitest';
 import { isMisconfigured } from '../../../src/replicas/postgres/errors.js';
 import { show } from '../../../src/testing/contract.js';
@@ -76,3 +77,32 @@ test('JSON validation accepts a plain object from another `vm` context, but reje
   expect(read('({ value: { hosts: [{ port: 1 }] } })')).toEqual({ hosts: [{ port: 1 }] });
   expect(() => read('({ value: { at: new Date() } })')).toThrow('value');
 });
+
+/** Runs the contract's case for an aborted request on transports that reject with `reason`. */
+function checkAbortWith(reason: unknown): Promise<void> {
+  const network = new MemoryNetwork();
+  const ips = ['a', 'b', 'c'];
+  const transports = ips.map(() => {
+    const transport = network.transport();
+    const request = transport.request.bind(transport);
+    transport.request = (...args) => request(...args).catch(() => Promise.reject(reason));
+    return transport;
+  });
+  const cases = transportContract({ create: async () => ({ ips, transports, async dispose() {} }) });
+  return cases.find(({ name }) => name.includes('rejects an aborted request'))!.run();
+}
+
+test.each([AbortSignal.abort().reason, new Error('aborted')])(
+  'the transport contract accepts an $name from another `vm` context',
+  async (reason) => {
+    vi.stubGlobal('Error', runInNewContext('Error'));
+    await expect(checkAbortWith(reason)).resolves.toBeUndefined();
+  },
+);
+
+test.each(['aborted', { name: 'AbortError', message: 'aborted' }])(
+  'the transport contract does not accept %j as an error',
+  async (reason) => {
+    await expect(checkAbortWith(reason)).rejects.toThrow('should reject with an Error');
+  },
+);
