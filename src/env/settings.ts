@@ -26,9 +26,11 @@ export interface Settings {
 /** The id of a single node that has no address, and therefore opens no port. */
 const SINGLE_NODE_ID = 'local';
 
+const ENV_FILE_REMEDY = 'If the list is in a .env file, start Node with --env-file=.env (see frameworks.md)';
+
 const SINGLE_NODE: RaftWarning = {
   code: 'NO_MEMBERS',
-  message: 'RAFTBEAT_MEMBERS is not set; running as a single node, which is always the leader',
+  message: `RAFTBEAT_MEMBERS is not set in process.env; running as a single node, which is always the leader. ${ENV_FILE_REMEDY}`,
 };
 
 /**
@@ -83,7 +85,7 @@ function readMembers(env: Environment, canJoin: boolean): Members | undefined {
   if (!/^\W*production\W*$/i.test(env['NODE_ENV'] ?? '')) return undefined;
   throw new RaftError(
     'BAD_OPTION',
-    'RAFTBEAT_MEMBERS is required when NODE_ENV is production: without it, every instance would be a leader. List all instances as host:port, separated by commas',
+    `RAFTBEAT_MEMBERS is required in process.env when NODE_ENV is production: without it, every instance would be a leader. List all instances as host:port, separated by commas. ${ENV_FILE_REMEDY}`,
   );
 }
 

@@ -11,11 +11,12 @@ interface Unfinished {
 /** The unfinished work in this process, which shares one `exit` listener. */
 const unfinished = new Set<Unfinished>();
 
-const EXIT_DURING_HANDOVER =
-  'EXIT_DURING_HANDOVER: the process exited while a handover was waiting for a whileLeader job. The job was cut short, and failover will take an election timeout. Await stop() before calling process.exit()';
+const EXIT_REMEDY =
+  'Await stop() before any process.exit(). If your framework handles SIGTERM, await it in the shutdown hook, and raise any shutdown timeout (see frameworks.md)';
 
-const EXIT_DURING_RUN =
-  'EXIT_DURING_HANDOVER: the process exited while stop() was waiting for a scheduled run that has runLeaseMs. The run was cut short, and can be retried only after runLeaseMs. Await stop() before calling process.exit()';
+const EXIT_DURING_HANDOVER = `EXIT_DURING_HANDOVER: the process exited while a handover was waiting for a whileLeader job. The job was cut short, and failover will take an election timeout. ${EXIT_REMEDY}`;
+
+const EXIT_DURING_RUN = `EXIT_DURING_HANDOVER: the process exited while stop() was waiting for a scheduled run that has runLeaseMs. The run was cut short, and can be retried only after runLeaseMs. ${EXIT_REMEDY}`;
 
 const PRIMARY_EXITED =
   'PRIMARY_EXITED: the node:cluster primary has exited, or process.disconnect() has closed the channel to it, so Node.js ended this worker without a graceful shutdown. Any running job was cut short, and if this worker was the leader, failover will take an election timeout. Make the primary pass SIGTERM and SIGINT on to its workers, and wait for them to exit (see shutdown.md)';

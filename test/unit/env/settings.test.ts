@@ -63,6 +63,12 @@ test.each([
   },
 );
 
+test('the warning and the error about missing members say how to load a .env file', () => {
+  const remedy = /process\.env.*--env-file=\.env/;
+  expect(readSettings({}, {}).warnings[0]?.message).toMatch(remedy);
+  expect(() => readSettings({ NODE_ENV: 'production' }, {})).toThrow(remedy);
+});
+
 test.each([{ ip: 'laptop' }, { ip: 'laptop', members: ['laptop'] }])(
   'fromEnv opens no port for a single node (options: %j)',
   (given) => {

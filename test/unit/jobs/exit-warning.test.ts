@@ -43,7 +43,7 @@ function watchExit(): () => readonly string[] {
     const print = vi.spyOn(console, 'error').mockImplementation(() => {});
     for (const listener of process.listeners('exit')) if (!earlier.includes(listener)) listener(0);
     const names = print.mock.calls.map(
-      ([text]) => /^raftbeat (.+): EXIT_DURING_HANDOVER/.exec(text)?.[1] ?? text,
+      ([text]) => /^raftbeat (.+): EXIT_DURING_HANDOVER.*framework.*hook.*timeout/.exec(text)?.[1] ?? text,
     );
     print.mockRestore();
     return names;

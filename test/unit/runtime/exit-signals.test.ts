@@ -254,7 +254,9 @@ test('stopOnSignals is rejected in a worker thread', () => {
   vi.spyOn(process, 'getBuiltinModule').mockReturnValue({ isMainThread: false });
   const make = (stopOnSignals: boolean) => () => new RaftNode({ ip: 'a', stopOnSignals });
   expect(make(true)).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
-  expect(make(true)).toThrow(/stopOnSignals.*worker thread.*SIGTERM.*SIGINT.*stopOnSignals: false/);
+  expect(make(true)).toThrow(
+    /stopOnSignals.*worker thread.*SIGTERM.*SIGINT.*stopOnSignals: false only in the worker/,
+  );
   expect(make(false)).not.toThrow();
 });
 
