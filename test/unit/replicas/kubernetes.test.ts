@@ -247,7 +247,12 @@ describe('inKubernetes', () => {
     }
     expect(warn.mock.calls).toEqual(
       ['old-pod', 'other-pod'].map((holder) => [
-        { code: 'STRANGER', message: expect.stringMatching(`shop/billing is held by "${holder}".* 3600 s`) },
+        {
+          code: 'STRANGER',
+          message: expect.stringMatching(
+            `shop/billing is held by "${holder}".* 3600 s.*restart the replicas`,
+          ),
+        },
       ]),
     );
   });
