@@ -3,7 +3,7 @@
  * due rows every minute. Create that table, set DATABASE_URL, and start this program on every instance.
  *
  * When a user saves a schedule, set `due` with the `nextRun()` call below, which throws if the expression or the
- * zone is invalid.
+ * zone is invalid. For a single run, set `cron` to a future date and time, such as 2030-03-01T08:00:00.
  *
  * A row stays due until it has been sent, so downtime or an error only delays it. A failing row does not hold up
  * the others, and the dashboard shows its error. A crash between sending and the UPDATE sends that row again, so
