@@ -36,7 +36,7 @@ export function foreignHolderWarning(
 ): RaftWarning {
   const message =
     `the Lease ${namespace}/${name} is held by ${JSON.stringify(label)}, which is not a raftbeat replica. No replica leads until it is ` +
-    `released, or nothing in it has changed for ${timeoutMs / 1_000} s. If that holder will not return and you cannot wait, delete the Lease, and then restart the replicas`;
+    `released, or nothing in it has changed for ${timeoutMs / 1_000} s. If that holder will not return and you cannot wait, stop every replica, delete the Lease, and start them again`;
   return { code: 'STRANGER', message };
 }
 

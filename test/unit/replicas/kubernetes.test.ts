@@ -249,9 +249,7 @@ describe('inKubernetes', () => {
       ['old-pod', 'other-pod'].map((holder) => [
         {
           code: 'STRANGER',
-          message: expect.stringMatching(
-            `shop/billing is held by "${holder}".* 3600 s.*restart the replicas`,
-          ),
+          message: expect.stringMatching(`shop/billing is held by "${holder}".* 3600 s.*stop every replica`),
         },
       ]),
     );
