@@ -25,6 +25,8 @@ module.exports = {
       restart_delay: 1_000,
       // With pmx on, pm2 swallows the error of a failed node, and the worker keeps running without a node.
       pmx: false,
+      // Cluster mode would also only log that error, because it arrives as an unhandled rejection.
+      node_args: '--unhandled-rejections=strict',
     },
   ],
 };

@@ -17,16 +17,19 @@ const CONFIG = join(ROOT, 'examples/deployment/ecosystem.config.cjs');
 const CACHE_DIR = join(ROOT, 'node_modules/.cache/raftbeat');
 const run = promisify(execFile);
 
+/** Creates a folder for a service, with a pm2 daemon of its own. */
+function newSite() {
+  mkdirSync(CACHE_DIR, { recursive: true });
+  const folder = mkdtempSync(join(CACHE_DIR, 'pm2-site-'));
+  const pm2 = (...args: readonly string[]) =>
+    run(process.execPath, [PM2, ...args], { cwd: folder, env: pm2Env(join(folder, 'home')) });
+  return { folder, pm2 };
+}
+
 test.skipIf(!(await hasPm2()))(
   'pm2 reloads a cluster-mode service without crashes or overlapping jobs',
   async () => {
-    mkdirSync(CACHE_DIR, { recursive: true });
-    const folder = mkdtempSync(join(CACHE_DIR, 'pm2-site-'));
-    const pm2 = (...args: readonly string[]) =>
-      run(process.execPath, [PM2, ...args], {
-        cwd: folder,
-        env: pm2Env(join(folder, 'home')),
-      });
+    const { folder, pm2 } = newSite();
     const events = (...names: string[]) =>
       readFileSync(join(folder, 'events'), 'utf8')
         .split('\n')
@@ -74,3 +77,24 @@ test.skipIf(!(await hasPm2()))(
     }
   },
 );
+
+test.skipIf(!(await hasPm2()))('pm2 restarts a cluster-mode worker whose start has failed', async () => {
+  const { folder, pm2 } = newSite();
+  try {
+    await buildProgram(join(ROOT, 'examples/deployment/service.ts'), join(folder, 'service.mjs'));
+    const [app] = createRequire(import.meta.url)(CONFIG).apps;
+    const env = { ...app.env, RAFTBEAT_MEMBERS: (await freeAddresses(1)).join() };
+    const apps = [{ ...app, script: 'service.mjs', instances: 1, env, log_file: 'log', merge_logs: true }];
+    const log = () => readFileSync(join(folder, 'log'), 'utf8');
+    writeFileSync(join(folder, 'apps.json'), JSON.stringify({ apps }));
+    // A file in place of the data directory makes the start fail.
+    writeFileSync(join(folder, 'data'), '');
+    await pm2('start', 'apps.json');
+    await expect.poll(log).toContain('RaftError');
+    rmSync(join(folder, 'data'));
+    await expect.poll(log).toContain('running the job');
+  } finally {
+    await pm2('kill');
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
