@@ -60,26 +60,28 @@ export class RaftbeatModule {
   constructor(jobs: Jobs, modules: ModulesContainer) {
     this.#jobs = jobs;
     noteModule();
-    placeAtBothEnds(modules.values(), RaftbeatModule, RaftbeatShutdownModule);
+    placeAtBothEnds(modules.values(), RaftbeatLifecycleModule, RaftbeatModule);
   }
 
-  /** @internal */
-  onApplicationBootstrap(): Promise<void> {
-    return this.#jobs.start();
-  }
-
-  /** @internal */
+  /**
+   * Stops the jobs in Nest 9 and 10, which destroy `RaftbeatLifecycleModule` last.
+   * @internal
+   */
   onModuleDestroy(): Promise<void> {
     return this.#jobs.stop();
   }
 }
 
-/** Stops the jobs in Nest 10, which destroys `RaftbeatModule` last. */
-class RaftbeatShutdownModule {
+/** Starts and stops the jobs. `RaftbeatModule` cannot, because Nest 12.8 bootstraps global modules first. */
+class RaftbeatLifecycleModule {
   readonly #jobs: Jobs;
 
   constructor(jobs: Jobs) {
     this.#jobs = jobs;
+  }
+
+  onApplicationBootstrap(): Promise<void> {
+    return this.#jobs.start();
   }
 
   onModuleDestroy(): Promise<void> {
@@ -97,12 +99,12 @@ function createSettings(modules: ModulesContainer, options: RaftbeatOptions = {}
   return { ...options, offReason: offReason(options) };
 }
 
-Module({})(RaftbeatShutdownModule);
-Inject(Jobs)(RaftbeatShutdownModule, undefined, 0);
+Module({})(RaftbeatLifecycleModule);
+Inject(Jobs)(RaftbeatLifecycleModule, undefined, 0);
 
 Global()(RaftbeatModule);
 Module({
-  imports: [RaftbeatShutdownModule],
+  imports: [RaftbeatLifecycleModule],
   providers: [
     {
       provide: SETTINGS,

@@ -14,6 +14,9 @@ interface ModuleRecord {
 /**
  * Moves two module classes to the opposite ends of the hook order. `nearest` is then bootstrapped last, and
  * one of the two is destroyed first. Call this from a constructor, which runs before any hook.
+ *
+ * `nearest` must not be global, and must export nothing. From 12.8 on, Nest bootstraps global modules and their
+ * dependencies first, whatever their distance.
  */
 export function placeAtBothEnds(modules: Iterable<ModuleRecord>, nearest: unknown, farthest: unknown): void {
   for (const module of modules) {
