@@ -43,8 +43,6 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
  * ```
  */
 export class RaftbeatModule {
-  readonly #jobs: Jobs;
-
   static forRoot(options: RaftbeatOptions = {}): DynamicModule {
     noteModule();
     return { ...ConfigurableModuleClass.register(options), module: RaftbeatModule };
@@ -57,18 +55,10 @@ export class RaftbeatModule {
   }
 
   /** @internal */
-  constructor(jobs: Jobs, modules: ModulesContainer) {
-    this.#jobs = jobs;
+  constructor(modules: ModulesContainer) {
     noteModule();
-    placeAtBothEnds(modules.values(), RaftbeatLifecycleModule, RaftbeatModule);
-  }
-
-  /**
-   * Stops the jobs in Nest 9 and 10, which destroy `RaftbeatLifecycleModule` last.
-   * @internal
-   */
-  onModuleDestroy(): Promise<void> {
-    return this.#jobs.stop();
+    // This module can hold the user's options class, which must be initialized after the modules that it uses.
+    placeAtBothEnds(modules.values(), [RaftbeatLifecycleModule, RaftbeatModule], RaftbeatShutdownModule);
   }
 }
 
@@ -89,6 +79,19 @@ class RaftbeatLifecycleModule {
   }
 }
 
+/** Stops the jobs in Nest 10, which destroys `RaftbeatLifecycleModule` last. */
+class RaftbeatShutdownModule {
+  readonly #jobs: Jobs;
+
+  constructor(jobs: Jobs) {
+    this.#jobs = jobs;
+  }
+
+  onModuleDestroy(): Promise<void> {
+    return this.#jobs.stop();
+  }
+}
+
 function createSettings(modules: ModulesContainer, options: RaftbeatOptions = {}): Settings {
   if ([...modules.values()].filter(({ metatype }) => metatype === RaftbeatModule).length > 1)
     throw new RaftError(
@@ -102,9 +105,12 @@ function createSettings(modules: ModulesContainer, options: RaftbeatOptions = {}
 Module({})(RaftbeatLifecycleModule);
 Inject(Jobs)(RaftbeatLifecycleModule, undefined, 0);
 
+Module({})(RaftbeatShutdownModule);
+Inject(Jobs)(RaftbeatShutdownModule, undefined, 0);
+
 Global()(RaftbeatModule);
 Module({
-  imports: [RaftbeatLifecycleModule],
+  imports: [RaftbeatLifecycleModule, RaftbeatShutdownModule],
   providers: [
     {
       provide: SETTINGS,
@@ -125,5 +131,4 @@ Module({
   ],
   exports: [ELECTOR, Jobs],
 })(RaftbeatModule);
-Inject(Jobs)(RaftbeatModule, undefined, 0);
-Inject(ModulesContainer)(RaftbeatModule, undefined, 1);
+Inject(ModulesContainer)(RaftbeatModule, undefined, 0);

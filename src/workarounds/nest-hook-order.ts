@@ -12,15 +12,20 @@ interface ModuleRecord {
 }
 
 /**
- * Moves two module classes to the opposite ends of the hook order. `nearest` is then bootstrapped last, and
- * one of the two is destroyed first. Call this from a constructor, which runs before any hook.
+ * Moves three module classes to the ends of the hook order. `nearest` is then bootstrapped last, and either it
+ * or `farthest` is destroyed first. Call this from a constructor, which runs before any hook.
  *
  * `nearest` must not be global, and must export nothing. From 12.8 on, Nest bootstraps global modules and their
  * dependencies first, whatever their distance.
  */
-export function placeAtBothEnds(modules: Iterable<ModuleRecord>, nearest: unknown, farthest: unknown): void {
+export function placeAtBothEnds(
+  modules: Iterable<ModuleRecord>,
+  [nearest, secondNearest]: readonly [unknown, unknown],
+  farthest: unknown,
+): void {
   for (const module of modules) {
-    if (module.metatype === nearest) module.distance = -1;
+    if (module.metatype === nearest) module.distance = -2;
+    if (module.metatype === secondNearest) module.distance = -1;
     if (module.metatype === farthest) module.distance = Number.MAX_VALUE;
   }
 }

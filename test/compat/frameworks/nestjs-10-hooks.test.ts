@@ -59,6 +59,21 @@ test('jobs finish before the pools of a root, a nested and a global module close
   expect(lines).toEqual(['job finished', 'pool closed', 'pool closed', 'pool closed']);
 });
 
+test('an options class is initialized after its imports, and destroyed after the jobs', async () => {
+  const lines = await linesOf(`
+    class Options {
+      create = () => ({ elector });
+      onModuleInit = () => console.log('options ready');
+      onModuleDestroy = () => console.log('options closed');
+    }
+    const pool = { provide: 'pool', useValue: { onModuleInit: () => console.log('pool ready') } };
+    const imports = [moduleOf({ providers: [pool] })];
+    const app = await boot([RaftbeatModule.forRootAsync({ imports, useClass: Options })]);
+    await app.get(ELECTOR).elect();
+    await app.close();`);
+  expect(lines).toEqual(['pool ready', 'options ready', 'job finished', 'options closed']);
+});
+
 test('request-scoped options are reported', async () => {
   const lines = await linesOf(`
     const db = { provide: 'db', scope: Scope.REQUEST, useFactory: () => ({}) };
