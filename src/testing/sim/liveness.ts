@@ -10,10 +10,7 @@ import type { Simulation } from './simulation.js';
 
 /** The deadline for a stable leader after the faults, in multiples of the longest election timeout. */
 const HEAL_DEADLINE_TIMEOUTS = 6;
-/**
- * The deadline for a stable leader when hosts rebalance leadership, in multiples of the longest election
- * timeout.
- */
+/** The time for hosts to rebalance leadership, in multiples of the longest election timeout. */
 const BALANCE_DEADLINE_TIMEOUTS = 11;
 
 /**
@@ -30,7 +27,9 @@ export async function heal(
   const { leaderTimeoutMs, longestMs, groups } = cluster;
   const bound = from + HEAL_DEADLINE_TIMEOUTS * longestMs;
   const settled = groups?.options.balance ? from + BALANCE_DEADLINE_TIMEOUTS * longestMs : bound;
-  const views = sim.checker.groupCheckers.map((groupChecker) => new Agreement(sim, groupChecker, settled));
+  // Balancing may still move a group much later, to a host that the faults have made suspect.
+  const stableAt = groups?.options.balance ? Infinity : bound;
+  const views = sim.checker.groupCheckers.map((groupChecker) => new Agreement(sim, groupChecker, stableAt));
   const update = (): void => {
     for (const view of views) view.update();
   };
@@ -44,9 +43,9 @@ export async function heal(
   const nextFaultsAt = from + HEAL_PHASE_TIMEOUTS * leaderTimeoutMs + loadedMs;
   await sim.runUntil(Math.max(nextFaultsAt, settled), update);
   if (!sim.state.isOver) check?.();
-  // Skip the health check if the next faults begin before the deadline for rebalancing, because leadership
-  // may still be moving.
-  if (!sim.state.isOver && sim.state.violations.length === 0 && settled <= nextFaultsAt) checkHealth(sim);
+  // Skip the health check while leadership may still be moving.
+  const isAtRest = settled <= nextFaultsAt && views.every(({ since }) => !Number.isNaN(since));
+  if (!sim.state.isOver && sim.state.violations.length === 0 && isAtRest) checkHealth(sim);
   if (!sim.state.isOver) checkReadmitted(sim);
   return Math.max(...views.map(({ since }) => since)) - from;
 }

@@ -80,6 +80,11 @@ describe('a simulation', () => {
     expect(healedAfterMs.length).toBeGreaterThan(1);
   });
 
+  test('reports no violation if balancing returns a group to a suspect host long after the faults', async () => {
+    const { violations } = await simulate({ seed: 67, groups: 6, peers: 3, hours: 0.05 });
+    expect(violations).toEqual([]);
+  });
+
   test('schedules every kind of fault at least once across eight seeds', async () => {
     const kinds = new Set<string>();
     for (let seed = 1; seed <= 8; seed++) {
