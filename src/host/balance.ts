@@ -1,8 +1,105 @@
 import type { Member } from '../core/membership.js';
-import type { GroupDriver } from './group-driver.js';
+import { createDebug } from '../workarounds/esbuild/debug.js';
+import type { GroupDriver, RunningHost } from './group-driver.js';
+import type { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.js';
 import type { RemoteFollower } from './heartbeats/remote-follower.js';
+import type { RemoteLeader } from './heartbeats/remote-leader.js';
+import { Suspicion } from './suspicion.js';
+
+const debug = createDebug('raftbeat:host');
 
 const MAX_AT_ONCE = 100;
+
+type BalancedHost = RunningHost & { readonly heartbeats: CoalescedHeartbeats };
+
+interface Peer {
+  readonly follower: RemoteFollower;
+  readonly leader: RemoteLeader;
+  readonly suspicion: Suspicion;
+}
+
+/** Hands groups to other hosts while this host leads more than its share (see "Balancing" in protocol.md). */
+export class Balancer {
+  /** When `check` must be called next. */
+  due: number;
+  readonly #host: BalancedHost;
+  readonly #peers: readonly Peer[];
+  /** How many open groups had a leader at the last check. */
+  #ledBefore = 0;
+
+  constructor(host: BalancedHost, now: number) {
+    const { leaderTimeoutMs } = host.options.timing;
+    this.#host = host;
+    this.#peers = host.heartbeats.followers.map((follower) => ({
+      follower,
+      leader: host.heartbeats.leaderOf(follower.ip),
+      suspicion: new Suspicion(leaderTimeoutMs),
+    }));
+    this.due = now + 2 * leaderTimeoutMs;
+  }
+
+  check(now: number): void {
+    const { options, heartbeats, groupDrivers } = this.#host;
+    this.due = now + options.timing.leaderTimeoutMs;
+    if (!options.balance) return;
+    const counts = this.#countOpenGroups();
+    const isSettled = heartbeats.led.size > 0 && this.#isSettled(counts);
+    for (const { follower, leader, suspicion } of this.#peers) {
+      // Count the groups that are not open here too, or the hosts would disagree on the shares.
+      const notOpen = leader.unfollowed(now).filter((name) => !groupDrivers.has(name));
+      const ledCount = (counts.get(leader.ip) ?? 0) + notOpen.length;
+      counts.set(leader.ip, ledCount);
+      suspicion.observe({ ledCount, silentAt: leader.silentAt, startedAt: follower.startedAt }, now);
+    }
+    if (isSettled) this.#transfer(counts, now);
+  }
+
+  #countOpenGroups(): Map<string, number> {
+    const counts = new Map<string, number>();
+    for (const { core } of this.#host.groupDrivers.values()) {
+      const leader = core.peers.leader?.ip;
+      if (leader !== undefined) counts.set(leader, (counts.get(leader) ?? 0) + 1);
+    }
+    return counts;
+  }
+
+  /**
+   * Whether the number of groups with a leader is unchanged since the last check. A changing number means
+   * that elections are in progress.
+   */
+  #isSettled(counts: ReadonlyMap<string, number>): boolean {
+    const before = this.#ledBefore;
+    this.#ledBefore = [...counts.values()].reduce((sum, count) => sum + count, 0);
+    return this.#ledBefore === before;
+  }
+
+  #transfer(counts: ReadonlyMap<string, number>, now: number): void {
+    const { ip, members, timing } = this.#host.options;
+    const able = members.voters.filter(({ priority }) => priority > 0);
+    const peers = this.#peers.filter(
+      ({ follower, suspicion }) =>
+        follower.isStable(now, timing.leaderTimeoutMs) && !suspicion.isSuspect(now),
+    );
+    const steady = peers.map(({ follower }) => follower);
+    const planned = planTransfers({ ip, able, steady, counts, led: this.#host.heartbeats.led });
+    for (const { follower, suspicion } of peers) {
+      // On some transports, these are the only signs of a shutdown until a request times out. Such a host
+      // keeps its share in the plan, or one late reply would reshuffle the groups.
+      if (suspicion.isShrinking(now) || now - follower.repliedAt > 2 * timing.heartbeatMs) continue;
+      const moves = planned.filter(
+        ({ groupDriver, to }) => to === follower.ip && groupDriver.allowsSuccessor(to),
+      );
+      if (moves.length > 0) this.due = now + timing.heartbeatMs;
+      const offers = moves.slice(0, suspicion.allowance(now)).filter(startTransfer);
+      if (offers.length > 0) suspicion.onOffer(now);
+    }
+  }
+}
+
+function startTransfer({ groupDriver, to }: PlannedTransfer): boolean {
+  debug('rebalancing %s to %s', groupDriver.name, to);
+  return groupDriver.rebalanceTo(to);
+}
 
 export interface PlannedTransfer {
   readonly groupDriver: GroupDriver;
@@ -14,7 +111,7 @@ export interface Leaderships {
   readonly ip: string;
   /** The voters with a priority above 0, which may include this host. */
   readonly able: readonly Required<Member>[];
-  /** The peers that have been responsive for long enough to receive groups. */
+  /** The peers that have been responsive for long enough to receive groups, and are not suspect. */
   readonly steady: readonly RemoteFollower[];
   readonly counts: ReadonlyMap<string, number>;
   readonly led: Iterable<GroupDriver>;

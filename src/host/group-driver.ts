@@ -75,7 +75,7 @@ export interface GroupCallbacks {
   readonly name: string;
   readonly bootstrap: boolean;
   readonly hasFailedJob: boolean;
-  rebalanceTo(to: string): void;
+  rebalanceTo(to: string): boolean;
   onLeaderLost(): void;
   onSave(): void;
   dispatch(name: keyof RaftEvents, event: unknown): void;
@@ -149,9 +149,9 @@ export class GroupDriver extends Mailbox implements HeapItem {
     return this.#group.hasFailedJob;
   }
 
-  /** Waits for the group's jobs to end, and then transfers leadership to the host `to`. */
-  rebalanceTo(to: string): void {
-    this.#group.rebalanceTo(to);
+  /** Starts a handover to the host `to`. Returns false if a handover is already in progress. */
+  rebalanceTo(to: string): boolean {
+    return this.#group.rebalanceTo(to);
   }
 
   /**

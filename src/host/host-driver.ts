@@ -1,6 +1,5 @@
 import { RaftCore } from '../core/core.js';
 import { type ErrorReply, RaftError } from '../core/errors.js';
-import type { Member } from '../core/membership.js';
 import type { Beats, GroupRequest, RaftRequest } from '../core/messages.js';
 import type { Output, StoredState } from '../core/outputs.js';
 import { RaftPeerSet } from '../core/peer-set.js';
@@ -23,7 +22,7 @@ import { errorReply } from '../wire/error-reply.js';
 import type { HostMetrics } from '../wire/metrics-reply.js';
 import type { BeatsReply, GroupReplies, RaftReply } from '../wire/replies.js';
 import { createDebug } from '../workarounds/esbuild/debug.js';
-import { planTransfers } from './balance.js';
+import { Balancer } from './balance.js';
 import { DeadlineHeap } from './deadline-heap.js';
 import { FaultyGroups } from './faulty-groups.js';
 import { GroupDriver, GroupPeers, type RunningHost } from './group-driver.js';
@@ -75,13 +74,11 @@ export class HostDriver implements RunningHost {
   readonly #leases = new DeadlineHeap<GroupDriver>();
   readonly #elections = new DeadlineHeap<GroupDriver>();
   readonly #idleGroups: IdleGroups;
+  readonly #balancer: Balancer;
   /** The leadership transfers that await a reply. */
   readonly #transfers = new Set<Promise<unknown>>();
   #replyWaiters: (() => void)[] = [];
   #heartbeatDue: number;
-  #balanceDue: number;
-  /** How many groups had a leader at the last check. */
-  #ledBefore = 0;
   readonly #timer: DeadlineTimer;
   #isStarted = false;
   #isStopping = false;
@@ -125,7 +122,7 @@ export class HostDriver implements RunningHost {
     this.#timer = new DeadlineTimer(clock, this.now, () => this.#onTimer());
     const now = this.now();
     this.#heartbeatDue = now + timing.heartbeatMs;
-    this.#balanceDue = now + 2 * timing.leaderTimeoutMs;
+    this.#balancer = new Balancer(this, now);
   }
 
   /** @param stored the state in the store; null if it has none for this group */
@@ -159,7 +156,7 @@ export class HostDriver implements RunningHost {
     return {
       isHost: true,
       members: () => this.options.members.members,
-      follows: (ip) => this.#leaderships().has(ip),
+      follows: (ip) => [...this.groupDrivers.values()].some(({ core }) => core.peers.leader?.ip === ip),
       hasAnswered: (ip) => this.messages.hasAnswered(ip),
       warn: this.#warn,
     };
@@ -399,7 +396,7 @@ export class HostDriver implements RunningHost {
 
   #armTimer(): void {
     if (!this.isRunning || !this.#isStarted) return;
-    const due = Math.min(this.#leases.first, this.#electionDue(), this.#heartbeatDue, this.#balanceDue);
+    const due = Math.min(this.#leases.first, this.#electionDue(), this.#heartbeatDue, this.#balancer.due);
     this.#timer.set(Math.min(due, this.#idleGroups.due));
   }
 
@@ -423,7 +420,7 @@ export class HostDriver implements RunningHost {
     }
     const isMore = this.#processDue(this.#elections, now, Math.min(MAX_AT_ONCE, this.#electionCapacity(now)));
     if (isMore && this.#electionCapacity(now) > 0) this.options.clock.afterMail(() => this.#onTimer());
-    if (now >= this.#balanceDue) this.#balance(now);
+    if (now >= this.#balancer.due) this.#balancer.check(now);
     this.#armTimer();
   }
 
@@ -445,54 +442,6 @@ export class HostDriver implements RunningHost {
     this.heartbeats.sync(groupDriver);
     if (!groupDriver.isSaving && groupDriver.core.nextDeadline() <= now) groupDriver.deliver(tick);
     else if (!this.#idleGroups.tryAdd(groupDriver, now)) this.#schedule(groupDriver);
-  }
-
-  // ---- Balance
-
-  /** Transfers groups to other hosts if this host leads more than its fair share. */
-  #balance(now: number): void {
-    const { balance, ip, timing } = this.options;
-    this.#balanceDue = now + timing.leaderTimeoutMs;
-    if (!balance) return;
-    const counts = this.#leaderships();
-    for (const host of this.heartbeats.followers) host.noteLedCount(counts.get(host.ip) ?? 0, now);
-    if (this.heartbeats.led.size === 0 || !this.#isSettled(counts)) return;
-    const steady = this.heartbeats.followers.filter((host) => host.isStable(now, timing.leaderTimeoutMs));
-    const planned = planTransfers({ ip, able: this.#electable, steady, counts, led: this.heartbeats.led });
-    // A host that may have stopped keeps its share in the plan, or one late reply would reshuffle the groups.
-    const postponed = steady.filter((host) => host.mayHaveStopped(now, timing));
-    const moves = planned.filter(
-      ({ groupDriver, to }) => !postponed.some((host) => host.ip === to) && groupDriver.allowsSuccessor(to),
-    );
-    if (moves.length > 0) this.#balanceDue = now + timing.heartbeatMs;
-    for (const { groupDriver, to } of moves) {
-      debug('rebalancing %s to %s', groupDriver.name, to);
-      groupDriver.rebalanceTo(to);
-    }
-  }
-
-  /** The hosts that may lead. */
-  get #electable(): readonly Required<Member>[] {
-    return this.options.members.voters.filter(({ priority }) => priority > 0);
-  }
-
-  #leaderships(): ReadonlyMap<string, number> {
-    const counts = new Map<string, number>();
-    for (const { core } of this.groupDrivers.values()) {
-      const leader = core.peers.leader?.ip;
-      if (leader !== undefined) counts.set(leader, (counts.get(leader) ?? 0) + 1);
-    }
-    return counts;
-  }
-
-  /**
-   * Whether the number of groups with a leader is unchanged since the last check. A changing number means
-   * that elections are in progress.
-   */
-  #isSettled(counts: ReadonlyMap<string, number>): boolean {
-    const before = this.#ledBefore;
-    this.#ledBefore = [...counts.values()].reduce((sum, count) => sum + count, 0);
-    return this.#ledBefore === before;
   }
 
   fail(cause: unknown): void {

@@ -229,8 +229,10 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
   }
 
   /** Transfers leadership for load balancing, unless a handover is already in progress. */
-  rebalanceTo(to: string): void {
-    if (this.view.isLeader()) this.#handOver({ suggested: to }).catch(() => {});
+  rebalanceTo(to: string): boolean {
+    if (!this.view.isLeader()) return false;
+    this.#handOver({ suggested: to }).catch(() => {});
+    return true;
   }
 
   /**

@@ -123,15 +123,13 @@ export class CoalescedHeartbeats {
   /** The groups that another host currently claims to lead, but in which this host does not follow it. */
   get unfollowed(): readonly string[] {
     const now = this.#host.now();
-    return [...this.#leaders.values()]
-      .filter(({ receivedAt, leaderTimeoutMs }) => now - receivedAt <= leaderTimeoutMs)
-      .flatMap(({ unconfirmed }) => [...unconfirmed]);
+    return [...this.#leaders.values()].flatMap((leader) => leader.unfollowed(now));
   }
 
   /** Records which host now leads the group. It is called after each input to the group's core. */
   changed(groupDriver: GroupDriver): void {
     if (groupDriver.follows !== null && !isFollowing(groupDriver, groupDriver.follows)) {
-      groupDriver.follows.unconfirmed.add(groupDriver.name);
+      groupDriver.follows.onGroupLost(groupDriver.name, this.#host.options.clock.now());
       groupDriver.follows = null;
     }
     if (groupDriver.ledVersion > 0 && !groupDriver.core.peers.isProtocolLeader) this.removeLed(groupDriver);
@@ -196,7 +194,7 @@ export class CoalescedHeartbeats {
    * @throws RaftError `UNKNOWN_PEER`, `DUPLICATE_PEER`, `OUT_OF_DATE`
    */
   async receive(beats: Beats): Promise<BeatsReply> {
-    const leader = this.#leaderOf(beats.ip);
+    const leader = this.leaderOf(beats.ip);
     // Read the clock before this heartbeat gets a sequence number. If the read detects a clock jump, the jump
     // handler treats every numbered heartbeat as having arrived before the jump, and delivers it to the
     // cores. This heartbeat must not be among them.
@@ -215,7 +213,7 @@ export class CoalescedHeartbeats {
     return { ip: this.#host.options.ip, process: this.#process, sentAt: beats.sentAt, version, refused };
   }
 
-  #leaderOf(ip: string): RemoteLeader {
+  leaderOf(ip: string): RemoteLeader {
     const id = this.#host.options.members.member(ip)?.ip ?? ip;
     const leader = this.#leaders.get(id);
     if (leader !== undefined) return leader;

@@ -1,6 +1,5 @@
 import { wireLength } from '../../core/message-size.js';
 import type { BeatReply, Beats, LedGroup } from '../../core/messages.js';
-import type { Timing } from '../../core/timing.js';
 import { MAX_FAULTY_GROUPS } from '../../wire/groups.js';
 import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
 import type { GroupDriver } from '../group-driver.js';
@@ -63,10 +62,9 @@ export class RemoteFollower {
    * list of led groups.
    */
   isRetried = false;
+  /** When the follower's current process first replied. */
+  startedAt: number = -Infinity;
   #process = -1;
-  #ledCount = 0;
-  /** When the follower was last found to lead fewer groups than before. */
-  #gaveUpAt = -Infinity;
   #faultyGroups: readonly string[] = [];
   #failedGroups: readonly string[] = [];
   /**
@@ -139,6 +137,7 @@ export class RemoteFollower {
     now: number,
   ): boolean {
     if (process === this.#process && sentAt < this.sentAt) return false;
+    if (process !== this.#process) this.startedAt = now;
     this.#process = process;
     this.#faultyGroups = faulty;
     this.#failedGroups = failed;
@@ -168,20 +167,6 @@ export class RemoteFollower {
    */
   isStable(now: number, leaderTimeoutMs: number): boolean {
     return this.upSince <= now - 2 * leaderTimeoutMs && this.repliedAt > now - leaderTimeoutMs;
-  }
-
-  /** Records how many groups the follower leads. */
-  noteLedCount(count: number, now: number): void {
-    if (count < this.#ledCount) this.#gaveUpAt = now;
-    this.#ledCount = count;
-  }
-
-  /**
-   * Whether the follower has just given up groups, or has been silent for two heartbeats. On some transports,
-   * these are the only signs of a shutdown until a request times out.
-   */
-  mayHaveStopped(now: number, { heartbeatMs, leaderTimeoutMs }: Timing): boolean {
-    return now - this.#gaveUpAt < 2 * leaderTimeoutMs || now - this.repliedAt > 2 * heartbeatMs;
   }
 
   /** Whether the follower has reported a failed or hung job in `group`. */

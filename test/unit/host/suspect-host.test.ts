@@ -1,0 +1,91 @@
+import type { RaftGroup } from 'raftbeat/host';
+import { describe, expect, test } from 'vitest';
+import { A, B, C, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { slowTest } from '../../support/sweeps.js';
+import { LOSE } from '../../support/virtual/network.js';
+import { Workload, type WorkloadOptions } from '../../support/virtual/workload.js';
+
+forbidUnhandledRejections();
+
+const form = (options: Partial<WorkloadOptions> = {}) => new Workload({ kind: 'hosts', ...options }).form();
+
+/** Makes `A` unable to send until the others have offered it groups twice. Returns the repair. */
+async function mute(it: Workload) {
+  const repair = it.network.treat((from) => (from === A ? LOSE : null));
+  await it.world.advance(25 * L);
+  return repair;
+}
+
+/** Restarts a host after one timeout, and returns the time from then until the shares are even. */
+async function restart(it: Workload, ip: string, end: 'stop' | 'crash') {
+  await it[end](ip);
+  await it.world.advance(L);
+  it.start(ip);
+  return it.until(() => it.isBalanced, 140 * L);
+}
+
+describe('a suspect host', () => {
+  slowTest('does not keep the other hosts from sharing the groups, even if it is preferred', async () => {
+    const it = await form({ prefersA: true });
+    await mute(it);
+    await it.stop(C);
+    it.start(C);
+    await it.until(() => it.shares.join() === '0,6,6', 40 * L);
+    expect((await it.measure(5 * L)).restartsPerJob).toBe(0);
+  });
+
+  slowTest('gets its share at once if a restart repairs it', async () => {
+    const it = await form();
+    const repair = await mute(it);
+    repair();
+    expect(await restart(it, A, 'stop')).toBeLessThan(5 * L);
+  });
+
+  slowTest('still votes and wins elections after another host has crashed', async () => {
+    const it = await form({ prefersA: true });
+    const repair = await mute(it);
+    repair();
+    await it.world.advance(3 * L);
+    expect(it.shares).toEqual([0, 6, 6]);
+    it.crash(B);
+    await it.until(() => it.shares[0]! + it.shares[2]! === 12, 4 * L);
+    expect(it.shares[0]).toBeGreaterThan(0);
+  });
+
+  slowTest('still receives a group that is resigned to it by name', async () => {
+    const it = await form({ groups: 1, prefersA: true });
+    await restart(it, A, 'crash');
+    await it.world.advance(L);
+    it.crash(A);
+    await it.world.advance(4 * L);
+    it.start(A);
+    await it.world.advance(5 * L);
+    expect(it.shares[0]).toBe(0);
+    const group = it.elector(it.shares[1] ? B : C, 'g0') as RaftGroup;
+    await it.world.settle(group.resign(A), L);
+    expect(await it.until(() => it.shares[0] === 1, L)).toBeLessThan(L / 10);
+  });
+});
+
+describe('a healthy host', () => {
+  test('gets its share back after each graceful restart, but waits after a second crash', async () => {
+    const it = await form();
+    for (const end of ['stop', 'stop', 'crash'] as const) {
+      expect(await restart(it, A, end)).toBeLessThan(5 * L);
+      await it.world.advance(L);
+    }
+    expect(await restart(it, A, 'crash')).toBeGreaterThan(8 * L);
+  });
+
+  slowTest('receives many groups in quick batches', async () => {
+    const it = await form({ groups: 450, prefersA: true });
+    expect(await restart(it, A, 'stop')).toBeLessThan(5 * L);
+  });
+
+  slowTest('receives its groups as soon as their slow jobs have ended', async () => {
+    const jobEndMs = 20 * L;
+    const it = await form({ groups: 3, prefersA: true, jobEndMs });
+    expect(await restart(it, A, 'stop')).toBeLessThan(jobEndMs + 5 * L);
+  });
+});
