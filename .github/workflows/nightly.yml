@@ -55,7 +55,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [core, node, jobs, operations, auth, bus, schedule, replicas, env, nestjs]
+        part: [core, node, jobs, operations, balance, auth, bus, schedule, replicas, env, nestjs]
     runs-on: ubuntu-latest
     timeout-minutes: 180
     steps:
