@@ -46,7 +46,7 @@ export class ExitSignals {
     if (names.length > 0 && isWorkerThread())
       throw new RaftError(
         'BAD_OPTION',
-        `stopOnSignals: a worker thread cannot receive ${names.join(' or ')}. Pass stopOnSignals: false only in the worker, as in stopOnSignals: isMainThread (see frameworks.md). If production uses a worker too, handle signals in the main thread, and tell the worker to call stop()`,
+        `stopOnSignals: a worker thread cannot receive ${names.join(' or ')}. A build must not start raftbeat, because it could lead and run jobs (see frameworks.md). If this is not a build, pass stopOnSignals: false only in the worker, as in stopOnSignals: isMainThread. If production uses a worker too, handle signals in the main thread, and tell the worker to call stop()`,
       );
     const onSignal = (name: string): Promise<void> => {
       this.#explainRepeat(name);

@@ -260,6 +260,14 @@ test('stopOnSignals is rejected in a worker thread', () => {
   expect(make(false)).not.toThrow();
 });
 
+test('the error for a worker thread says that a build must not start raftbeat, before it offers a remedy', () => {
+  // SvelteKit prerenders in a worker thread. With `stopOnSignals: false`, the build would lead and run jobs.
+  vi.spyOn(process, 'getBuiltinModule').mockReturnValue({ isMainThread: false });
+  expect(() => new RaftNode({ ip: 'a', stopOnSignals: true })).toThrow(
+    /build must not start raftbeat.*frameworks\.md.*stopOnSignals: false/,
+  );
+});
+
 test('when start() fails, no signal listener remains on the process', async () => {
   const before = process.listenerCount('SIGTERM');
   const store = {
