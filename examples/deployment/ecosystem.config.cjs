@@ -26,6 +26,7 @@ module.exports = {
       // With pmx on, pm2 swallows the error of a failed node, and the worker keeps running without a node.
       pmx: false,
       // Cluster mode would also only log that error, because it arrives as an unhandled rejection.
+      // The flag also restarts a worker on your own unhandled rejections, despite an unhandledRejection handler.
       node_args: '--unhandled-rejections=strict',
     },
   ],
