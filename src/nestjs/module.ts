@@ -24,12 +24,16 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
   alwaysTransient: true,
 }).build();
 
+/** The jobs that a subclass starts and stops itself. A private field would make the class's type nominal. */
+const ownJobs: WeakMap<RaftbeatModule, Jobs> = new WeakMap();
+
 /**
  * Runs the {@link LeaderCron}, {@link LeaderInterval} and {@link WhileLeader} methods of an application, and
  * provides {@link ELECTOR} to all of its modules. Import the module once.
  *
  * Jobs start after every other `onApplicationBootstrap` hook. A shutdown waits for them,
  * before any other `onModuleDestroy` hook: for up to `handoverMs`, or until a run with `runLeaseMs` has ended.
+ * A subclass with its own `imports` runs the jobs too, but does not guarantee this order.
  *
  * @example
  * ```ts
@@ -55,14 +59,27 @@ export class RaftbeatModule {
   }
 
   /** @internal */
-  constructor(modules: ModulesContainer) {
+  constructor(modules: ModulesContainer, jobs: Jobs) {
     noteModule();
     // This module can hold the user's options class, which must be initialized after the modules that it uses.
     placeAtBothEnds(modules.values(), [RaftbeatLifecycleModule, RaftbeatModule], RaftbeatShutdownModule);
+    // A subclass's `imports` replace the inherited list, and with it the modules that hold the hooks.
+    if (![...modules.values()].some(({ metatype }) => metatype === RaftbeatLifecycleModule))
+      ownJobs.set(this, jobs);
+  }
+
+  /** @internal */
+  async onApplicationBootstrap(): Promise<void> {
+    await ownJobs.get(this)?.start();
+  }
+
+  /** @internal */
+  async onModuleDestroy(): Promise<void> {
+    await ownJobs.get(this)?.stop();
   }
 }
 
-/** Starts and stops the jobs. `RaftbeatModule` cannot, because Nest 12.8 bootstraps global modules first. */
+/** Starts and stops the jobs. `RaftbeatModule` would be too early: Nest 12.8 bootstraps global modules first. */
 class RaftbeatLifecycleModule {
   readonly #jobs: Jobs;
 
@@ -132,3 +149,4 @@ Module({
   exports: [ELECTOR, Jobs],
 })(RaftbeatModule);
 Inject(ModulesContainer)(RaftbeatModule, undefined, 0);
+Inject(Jobs)(RaftbeatModule, undefined, 1);

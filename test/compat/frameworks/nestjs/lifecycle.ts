@@ -48,6 +48,15 @@ export function testStartup(project: Project): void {
   test('after app.close() during a slow bootstrap hook, the elector never starts', async () => {
     expect(await linesOf('early-close')).toEqual(['closed after 0 starts']);
   });
+
+  test.each(['the class', 'forRoot', 'forRootAsync'])(
+    'a subclass with its own imports starts and stops its jobs once (registered with %s)',
+    async (registration) => {
+      const run = project.start(['node', 'dist/subclass.js', registration], await singleNode(project));
+      expect(await run.ends(), run.output).toBe(0);
+      expect(run.stdout.trim().split('\n'), run.stderr).toEqual(['job started', 'job finished', 'closed']);
+    },
+  );
 }
 
 export function testShutdown(project: Project, databaseUrl: () => string): void {
