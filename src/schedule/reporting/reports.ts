@@ -282,8 +282,11 @@ export class Reports {
     }
   }
 
-  /** Warns once. This delay is a sign of an outage, so it is a warning even with a logger. */
-  resultDelaysStop(run: Run, cause: unknown = 'its record has not responded'): void {
+  /** Warns once. This delay can be a sign of an outage, so it is a warning even with a logger. */
+  resultDelaysStop(
+    run: Run,
+    cause: unknown = 'its record has not responded, or the event loop was blocked',
+  ): void {
     if (this.#hasExplainedStop) return;
     this.#hasExplainedStop = true;
     const text = `has not stored the result of ${attemptOf(run)}. To keep that run from being repeated, a graceful stop() keeps trying for about runLeaseMs, or longer if calls time out`;

@@ -110,7 +110,9 @@ describe.each(sweepOr<readonly Kind[]>(['replicas', 'groups'], ['replicas']))(
         await service.runTo(warnsAt - 0.1);
         expect(service.messages('STOP_DELAYED')).toEqual([]);
         await service.runTo(warnsAt + 0.2);
-        expect(service.messages('STOP_DELAYED')).toEqual([expect.stringContaining('has not responded')]);
+        expect(service.messages('STOP_DELAYED')).toEqual([
+          expect.stringMatching(/Cause: its record has not responded, or the event loop was blocked$/),
+        ]);
         await service.runTo(35);
         expect(service.messages('STOP_DELAYED')).toHaveLength(1);
       },
