@@ -15,6 +15,7 @@ const CLIENTS: readonly string[] = [
   'bullmq',
   'ioredis',
   'mongodb',
+  'mongoose',
   'mqtt',
   'pg',
   'redis',
@@ -30,6 +31,7 @@ const TESTS: readonly string[] = [
   ...['mongo', 'mysql', 'faults/mongo', 'faults/mariadb', 'faults/postgres'].map(
     (name) => `integration/records/${name}`,
   ),
+  'compat/newest/',
 ];
 
 const copy = mkdtempSync(join(tmpdir(), 'raftbeat-newest-'));
