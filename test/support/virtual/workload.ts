@@ -92,8 +92,9 @@ export class Workload {
   }
 
   open(ip: string, names: readonly string[]): void {
-    const { jobs, clock } = this.#members.get(ip)!;
+    const { raft, jobs, clock } = this.#members.get(ip)!;
     for (const name of names) {
+      const elector: Elector = raft instanceof RaftHost ? raft.group(name) : raft;
       const job = async ({ signal }: { signal: AbortSignal }) => {
         this.starts++;
         jobs.add(name);
@@ -101,15 +102,12 @@ export class Workload {
         jobs.delete(name);
         if (this.#options.jobEndMs) await sleep(clock, this.#options.jobEndMs);
       };
-      void this.elector(ip, name)
-        .whileLeader(job, { retry: true })
-        .catch(() => {});
+      void elector.whileLeader(job, { retry: true }).catch(() => {});
     }
   }
 
-  elector(ip: string, name: string): Elector {
-    const { raft } = this.#members.get(ip)!;
-    return raft instanceof RaftHost ? raft.group(name) : raft;
+  host(ip: string): RaftHost {
+    return this.#members.get(ip)!.raft as RaftHost;
   }
 
   crash(ip: string): void {

@@ -122,7 +122,10 @@ describe('the leadership balancer', () => {
 
   test('skips a group if it is being saved, or if a peer has not yet acknowledged its leader', () => {
     const steady = [new RemoteFollower(B)];
-    const led = Array.from({ length: 4 }, (_, at) => ({ isSaving: at === 0 }) as unknown as GroupDriver);
+    const led = Array.from(
+      { length: 4 },
+      (_, at) => ({ name: `g${at}`, isSaving: at === 0 }) as unknown as GroupDriver,
+    );
     steady[0]!.unconfirmed.add(led[1]!);
     const able = [A, B].map((ip) => ({ ip, priority: 1, observer: false }));
     const made = planTransfers({ ip: A, able, steady, counts: new Map([[A, 4]]), led });

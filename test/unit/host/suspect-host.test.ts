@@ -1,4 +1,3 @@
-import type { RaftGroup } from 'raftbeat/host';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
@@ -62,7 +61,7 @@ describe('a suspect host', () => {
     it.start(A);
     await it.world.advance(5 * L);
     expect(it.shares[0]).toBe(0);
-    const group = it.elector(it.shares[1] ? B : C, 'g0') as RaftGroup;
+    const group = it.host(it.shares[1] ? B : C).group('g0');
     await it.world.settle(group.resign(A), L);
     expect(await it.until(() => it.shares[0] === 1, L)).toBeLessThan(L / 10);
   });
@@ -80,7 +79,35 @@ describe('a healthy host', () => {
 
   slowTest('receives many groups in quick batches', async () => {
     const it = await form({ groups: 450, prefersA: true });
-    expect(await restart(it, A, 'stop')).toBeLessThan(5 * L);
+    await it.stop(A);
+    await it.world.advance(L);
+    it.start(A);
+    await it.until(() => it.shares[0]! > 0, 5 * L);
+    expect(await it.until(() => it.isBalanced, 5 * L)).toBeLessThan(L);
+  });
+
+  slowTest('receives no group until the number of groups has settled', async () => {
+    const it = await form();
+    await it.stop(A);
+    it.start(A);
+    for (let count = 0; count < 16; count++) {
+      // Only two hosts open these groups, so `A` cannot win them.
+      for (const ip of [B, C]) it.host(ip).group(`new${count}`, { bootstrap: true });
+      await it.world.advance(L / 4);
+      for (const ip of [B, C]) it.host(ip).group(`newer${count}`, { bootstrap: true });
+      await it.world.advance(L / 4);
+    }
+    expect(it.shares[0]).toBe(0);
+    await it.until(() => it.shares[0]! > 0, 8 * L);
+  });
+
+  slowTest('keeps its share if it has not opened all groups', async () => {
+    const it = await form();
+    await it.stop(A);
+    it.start(A, it.names.slice(0, 6));
+    await it.world.advance(10 * L);
+    expect(it.shares).toEqual([4, 4, 4]);
+    expect((await it.measure(10 * L)).restartsPerJob).toBe(0);
   });
 
   slowTest('receives its groups as soon as their slow jobs have ended', async () => {
