@@ -99,6 +99,8 @@ export class GroupDriver extends Mailbox implements HeapItem {
   isIdle = false;
   /** The host whose coalesced heartbeats cover this group, if any. */
   follows: RemoteLeader | null = null;
+  /** The host whose heartbeats have timed out, until the group has a leader again. */
+  timeout: { readonly host: RemoteLeader; readonly at: number } | null = null;
   /**
    * The version of the host's list of led groups (`CoalescedHeartbeats.led`) just after this group was added
    * to that list. The value is 0 if this host does not lead the group.

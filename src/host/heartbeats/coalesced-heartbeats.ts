@@ -128,10 +128,14 @@ export class CoalescedHeartbeats {
 
   /** Records which host now leads the group. It is called after each input to the group's core. */
   changed(groupDriver: GroupDriver): void {
-    if (groupDriver.follows !== null && !isFollowing(groupDriver, groupDriver.follows)) {
-      groupDriver.follows.onGroupLost(groupDriver.name, this.#host.options.clock.now());
+    const { follows } = groupDriver;
+    if (follows !== null && !isFollowing(groupDriver, follows)) {
+      follows.unconfirmed.add(groupDriver.name);
       groupDriver.follows = null;
+      const at = follows.receivedAt + follows.leaderTimeoutMs;
+      if (this.#host.options.clock.now() >= at) groupDriver.timeout = { host: follows, at };
     }
+    resolveTimeout(groupDriver);
     if (groupDriver.ledVersion > 0 && !groupDriver.core.peers.isProtocolLeader) this.removeLed(groupDriver);
   }
 
@@ -416,6 +420,15 @@ export class CoalescedHeartbeats {
     const beat = { type: 'beat', peer: groupDriver.core.peers.self.snapshot(), datums: [] } as const;
     groupDriver.deliver((core, now) => core.requestFailed(by, beat, error, now));
   }
+}
+
+/** Blames a leader for a timeout only if it was replaced. Otherwise this host's own network was at fault. */
+function resolveTimeout(groupDriver: GroupDriver): void {
+  const { timeout, core } = groupDriver;
+  if (timeout === null || core.peers.leader === null) return;
+  const { host, at } = timeout;
+  if (core.peers.leader.ip !== host.ip) host.silentAt = Math.max(host.silentAt, at);
+  groupDriver.timeout = null;
 }
 
 function isLarge(beats: Beats | null): boolean {

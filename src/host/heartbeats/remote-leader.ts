@@ -25,7 +25,7 @@ export class RemoteLeader {
   sequence = 0;
   /** The election timeout that the leader's heartbeats carry. */
   leaderTimeoutMs = 0;
-  /** When a group last lost this leader because its heartbeats had stopped. */
+  /** When the leader's heartbeats last timed out in a group that another host then took over. */
   silentAt: number = -Infinity;
   #process = -1;
   #terms = new Map<string, number>();
@@ -65,13 +65,6 @@ export class RemoteLeader {
   /** The groups that the remote host currently claims to lead, but in which this host does not follow it. */
   unfollowed(now: number): readonly string[] {
     return now - this.receivedAt <= this.leaderTimeoutMs ? [...this.unconfirmed] : [];
-  }
-
-  /** Records that a group has stopped following the remote host. After a transfer, that precedes the timeout. */
-  onGroupLost(group: string, now: number): void {
-    this.unconfirmed.add(group);
-    const timeoutAt = this.receivedAt + this.leaderTimeoutMs;
-    if (now >= timeoutAt) this.silentAt = timeoutAt;
   }
 
   /** The term in which the remote host claims to lead `group`, or null. */

@@ -30,7 +30,9 @@ describe('a suspect host', () => {
     await mute(it);
     await it.stop(C);
     it.start(C);
-    await it.until(() => it.shares.join() === '0,6,6', 40 * L);
+    // The restarted host must first find out by itself that `A` is suspect.
+    await it.world.advance(30 * L);
+    expect(it.shares).toEqual([0, 6, 6]);
     expect((await it.measure(5 * L)).restartsPerJob).toBe(0);
   });
 
@@ -75,6 +77,17 @@ describe('a healthy host', () => {
       await it.world.advance(L);
     }
     expect(await restart(it, A, 'crash')).toBeGreaterThan(8 * L);
+  });
+
+  slowTest('is not blamed by a host whose own network has failed repeatedly', async () => {
+    const it = await form({ prefersA: true });
+    for (let outage = 0; outage < 4; outage++) {
+      const repair = it.network.isolate(B);
+      await it.world.advance(2 * L);
+      repair();
+      await it.world.advance(3 * L);
+    }
+    expect(await restart(it, A, 'stop')).toBeLessThan(5 * L);
   });
 
   slowTest('receives many groups in quick batches', async () => {
