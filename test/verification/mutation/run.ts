@@ -21,7 +21,7 @@ const PARTS = {
   },
   jobs: { files: /^src\/runtime\/jobs\//, threshold: 93 },
   operations: { files: /^src\/(runtime\/operations\/|wire\/(schedules|time)\.)/, threshold: null },
-  balance: { files: /^src\/host\/(balance\.|suspicion\.|heartbeats\/remote-)/, threshold: null },
+  balance: { files: /^src\/host\/(balance\.|suspicion\.|heartbeats\/)/, threshold: null },
   auth: { files: /^src\/transports\/http\/auth\.ts/, threshold: 93 },
   bus: { files: /^src\/transports\/(broker\/|pubsub\/|redis\/|nats\.|shared\/secret\.)/, threshold: 93 },
   schedule: { files: /^src\/(schedule|jobs)\//, threshold: 90 },
