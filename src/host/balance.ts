@@ -49,7 +49,8 @@ export class Balancer {
       const notOpen = leader.unfollowed(now).filter((name) => !groupDrivers.has(name));
       const ledCount = (counts.get(leader.ip) ?? 0) + notOpen.length;
       counts.set(leader.ip, ledCount);
-      suspicion.observe({ ledCount, silentAt: leader.silentAt, startedAt: follower.startedAt }, now);
+      const report = { ledCount, silentAt: leader.silentAt, startedAt: follower.startedAt };
+      suspicion.observe(report, now, heartbeats.isolatedAt);
     }
     if (isSettled) this.#transfer(counts, now);
   }

@@ -29,12 +29,15 @@ export class Suspicion {
     this.#timeoutMs = leaderTimeoutMs;
   }
 
-  observe(report: HostReport, now: number): void {
+  /** @param isolatedAt when the observing host itself was last isolated */
+  observe(report: HostReport, now: number, isolatedAt: number): void {
     const { ledCount, silentAt, startedAt } = report;
     if (ledCount > this.#report.ledCount) this.#offer = null;
     if (ledCount < this.#report.ledCount) this.#gaveUpAt = now;
     if (silentAt > this.#report.silentAt) {
-      const isRepeated = silentAt < this.#silence.until + MAX_WAIT * this.#timeoutMs;
+      // Hosts that blamed each other for a shared fault would all become suspect, and nothing would balance.
+      const isShared = isolatedAt > this.#report.silentAt;
+      const isRepeated = !isShared && silentAt < this.#silence.until + MAX_WAIT * this.#timeoutMs;
       const waitMs = isRepeated ? this.#grow(this.#silence.waitMs) : FIRST_SILENCE_WAIT * this.#timeoutMs;
       this.#silence = { until: silentAt + waitMs, waitMs };
     }

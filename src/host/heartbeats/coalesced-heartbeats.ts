@@ -52,6 +52,8 @@ export class CoalescedHeartbeats {
   /** The groups that this host leads, in the order of their `ledVersion`. */
   readonly led: Set<GroupDriver> = new Set();
   readonly followers: readonly RemoteFollower[];
+  /** When this host last lost a group while no other host had replied for half an election timeout. */
+  isolatedAt: number = -Infinity;
   readonly #leaders: ReadonlyMap<string, RemoteLeader>;
   readonly #host: RunningHost;
   readonly #seen = new SeenHeartbeats();
@@ -136,7 +138,15 @@ export class CoalescedHeartbeats {
       if (this.#host.options.clock.now() >= at) groupDriver.timeout = { host: follows, at };
     }
     resolveTimeout(groupDriver);
-    if (groupDriver.ledVersion > 0 && !groupDriver.core.peers.isProtocolLeader) this.removeLed(groupDriver);
+    if (groupDriver.ledVersion > 0 && !groupDriver.core.peers.isProtocolLeader) this.#onLost(groupDriver);
+  }
+
+  #onLost(groupDriver: GroupDriver): void {
+    const { clock, timing } = this.#host.options;
+    const now = clock.now();
+    if (this.followers.every(({ repliedAt }) => now - repliedAt >= timing.leaderTimeoutMs / 2))
+      this.isolatedAt = now;
+    this.removeLed(groupDriver);
   }
 
   /**

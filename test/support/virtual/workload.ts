@@ -11,12 +11,16 @@ import { type VirtualProcess, World } from './time.js';
 /** The address of the replicas' record, so that the network's rules apply to it too. */
 const RECORD = 'record:1';
 
+const IPS = [A, B, C, 'd:1', 'e:1'];
+
+export const PREFERS_A = [2, 1, 1];
+
 export interface WorkloadOptions {
   readonly kind: 'hosts' | 'nodes' | 'replicas';
   /** The number of groups on hosts. @default 12 */
   readonly groups?: number;
-  /** Whether `A` has the highest priority. */
-  readonly prefersA?: boolean;
+  /** The priorities of up to five members, starting with `A`. @default [1, 1, 1] */
+  readonly priorities?: readonly number[];
   /** How long a job takes to end after its signal is aborted. */
   readonly jobEndMs?: number;
 }
@@ -28,12 +32,15 @@ interface Member {
   readonly jobs: Set<string>;
 }
 
-/** Three members on virtual time with the default timing. Hosts have a job in each group, and the others have one. */
+/** Members on virtual time with the default timing. Hosts have a job in each group, and the others have one. */
 export class Workload {
   readonly world = new World();
   readonly network = new Network(this.world);
   readonly random: SimRandom;
   readonly names: readonly string[];
+  readonly ips: readonly string[];
+  /** The members with the highest priority. */
+  readonly preferred: readonly string[];
   /** How often a job has started. */
   starts = 0;
   /** How long each member's saves take. */
@@ -44,7 +51,10 @@ export class Workload {
   readonly #outside = this.world.host();
 
   constructor(options: WorkloadOptions, seed = 1) {
+    const { priorities = [1, 1, 1] } = options;
     this.#options = options;
+    this.ips = IPS.slice(0, priorities.length);
+    this.preferred = this.ips.filter((_, at) => priorities[at] === Math.max(...priorities));
     this.random = new SimRandom(seed, 'workload');
     this.names = namesOf(options.kind === 'hosts' ? (options.groups ?? 12) : 1);
     const record = new MemoryRecord();
@@ -54,19 +64,23 @@ export class Workload {
     })) as never);
   }
 
-  /** How many jobs run on `A`, `B` and `C`. */
+  /** How many jobs run on each member. */
   get shares(): number[] {
-    return [A, B, C].map((ip) => this.#members.get(ip)?.jobs.size ?? 0);
+    return this.ips.map((ip) => this.shareOf(ip));
+  }
+
+  shareOf(ip: string): number {
+    return this.#members.get(ip)?.jobs.size ?? 0;
   }
 
   /** Whether every job runs, and hosts lead their configured shares. */
   get isBalanced(): boolean {
-    const { shares, names } = this;
+    const { preferred, names } = this;
     if (this.#running < names.length) return false;
     if (this.#options.kind !== 'hosts') return true;
-    return this.#options.prefersA
-      ? shares[0] === names.length
-      : Math.max(...shares) - Math.min(...shares) <= 1;
+    const shares = preferred.map((ip) => this.shareOf(ip));
+    const total = shares.reduce((sum, share) => sum + share);
+    return total === names.length && Math.max(...shares) - Math.min(...shares) <= 1;
   }
 
   get #running(): number {
@@ -75,7 +89,7 @@ export class Workload {
 
   /** Starts all members, and waits until they are at rest. */
   async form(): Promise<this> {
-    for (const ip of [A, B, C]) this.start(ip);
+    for (const ip of this.ips) this.start(ip);
     await this.until(() => this.isBalanced, 30 * L);
     await this.world.advance(this.random.between(3 * L, 4 * L));
     return this;
@@ -108,6 +122,17 @@ export class Workload {
 
   host(ip: string): RaftHost {
     return this.#members.get(ip)!.raft as RaftHost;
+  }
+
+  isUp(ip: string): boolean {
+    return this.#members.has(ip);
+  }
+
+  /** Blocks the member's event loop. Returns a function that resumes it. */
+  stall(ip: string): () => void {
+    const { clock } = this.#members.get(ip)!;
+    clock.stall();
+    return () => clock.resume();
   }
 
   crash(ip: string): void {
@@ -148,10 +173,10 @@ export class Workload {
   }
 
   #create(ip: string, clock: VirtualProcess): Member['raft'] {
-    const { kind, prefersA } = this.#options;
+    const { kind, priorities } = this.#options;
     const shared = { clock, random: () => this.random.next(), leaderTimeoutMs: L, handoverMs: 25 * L };
     if (kind === 'replicas') return new Replica({ ...shared, label: ip, record: this.#record(ip, clock) });
-    const members = [{ ip: A, priority: prefersA ? 2 : 1 }, B, C];
+    const members = this.ips.map((member, at) => ({ ip: member, priority: priorities?.[at] ?? 1 }));
     const transport = new TestTransport(this.network, clock);
     const options = { ...shared, ip, members, transport, store: this.#store(ip, clock) };
     return kind === 'hosts' ? new RaftHost(options as never) : new RaftNode(options as never);

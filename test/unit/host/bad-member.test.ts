@@ -4,7 +4,7 @@ import { A, B, C, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { seeds, sweepOr } from '../../support/sweeps.js';
 import { LOSE, type Treatment } from '../../support/virtual/network.js';
-import { Workload, type WorkloadOptions } from '../../support/virtual/workload.js';
+import { PREFERS_A, Workload, type WorkloadOptions } from '../../support/virtual/workload.js';
 
 forbidUnhandledRejections();
 
@@ -73,10 +73,10 @@ const FAULTS = {
 
 const CLUSTERS = {
   hosts: { kind: 'hosts', groups: 30 },
-  'hosts (the preferred one)': { kind: 'hosts', groups: 30, prefersA: true },
+  'hosts (the preferred one)': { kind: 'hosts', groups: 30, priorities: PREFERS_A },
   'hosts with slow jobs': { kind: 'hosts', groups: 30, jobEndMs: L },
   nodes: { kind: 'nodes' },
-  'nodes (the preferred one)': { kind: 'nodes', prefersA: true },
+  'nodes (the preferred one)': { kind: 'nodes', priorities: PREFERS_A },
   replicas: { kind: 'replicas' },
 } satisfies Record<string, WorkloadOptions>;
 
@@ -100,14 +100,15 @@ const SAMPLE: readonly Case[] = [
 describe.each(seeds(5))('with seed %i', (seed) => {
   test.each(sweepOr(ALL, SAMPLE))('little work is lost if one of three %s %s', async (cluster, fault) => {
     const options: WorkloadOptions = CLUSTERS[cluster];
+    const prefersA = options.priorities === PREFERS_A;
     const it = await new Workload(options, seed).form();
-    const bad = options.kind === 'hosts' || options.prefersA ? A : [A, B, C][it.shares.indexOf(1)]!;
+    const bad = options.kind === 'hosts' || prefersA ? A : [A, B, C][it.shares.indexOf(1)]!;
     const repair = await FAULTS[fault](it, bad);
     await it.world.advance(10 * L);
     const { lostPercent, restartsPerJob } = await it.measure(120 * L);
     expect(lostPercent).toBeLessThanOrEqual(3);
     // A preferred host leads every group, so each of its failures restarts three times as many jobs.
-    expect(restartsPerJob).toBeLessThanOrEqual(options.prefersA ? 9 : 3);
+    expect(restartsPerJob).toBeLessThanOrEqual(prefersA ? 9 : 3);
     repair();
     await it.until(() => it.isBalanced, 140 * L);
   });

@@ -3,7 +3,7 @@ import { A, B, C, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { slowTest } from '../../support/sweeps.js';
 import { LOSE } from '../../support/virtual/network.js';
-import { Workload, type WorkloadOptions } from '../../support/virtual/workload.js';
+import { PREFERS_A, Workload, type WorkloadOptions } from '../../support/virtual/workload.js';
 
 forbidUnhandledRejections();
 
@@ -26,7 +26,7 @@ async function restart(it: Workload, ip: string, end: 'stop' | 'crash') {
 
 describe('a suspect host', () => {
   slowTest('does not keep the other hosts from sharing the groups, even if it is preferred', async () => {
-    const it = await form({ prefersA: true });
+    const it = await form({ priorities: PREFERS_A });
     await mute(it);
     await it.stop(C);
     it.start(C);
@@ -44,7 +44,7 @@ describe('a suspect host', () => {
   });
 
   slowTest('still votes and wins elections after another host has crashed', async () => {
-    const it = await form({ prefersA: true });
+    const it = await form({ priorities: PREFERS_A });
     const repair = await mute(it);
     repair();
     await it.world.advance(3 * L);
@@ -55,7 +55,7 @@ describe('a suspect host', () => {
   });
 
   slowTest('still receives a group that is resigned to it by name', async () => {
-    const it = await form({ groups: 1, prefersA: true });
+    const it = await form({ groups: 1, priorities: PREFERS_A });
     await restart(it, A, 'crash');
     await it.world.advance(L);
     it.crash(A);
@@ -80,7 +80,7 @@ describe('a healthy host', () => {
   });
 
   slowTest('is not blamed by a host whose own network has failed repeatedly', async () => {
-    const it = await form({ prefersA: true });
+    const it = await form({ priorities: PREFERS_A });
     for (let outage = 0; outage < 4; outage++) {
       const repair = it.network.isolate(B);
       await it.world.advance(2 * L);
@@ -91,7 +91,7 @@ describe('a healthy host', () => {
   });
 
   slowTest('receives many groups in quick batches', async () => {
-    const it = await form({ groups: 450, prefersA: true });
+    const it = await form({ groups: 450, priorities: PREFERS_A });
     await it.stop(A);
     await it.world.advance(L);
     it.start(A);
@@ -125,7 +125,7 @@ describe('a healthy host', () => {
 
   slowTest('receives its groups as soon as their slow jobs have ended', async () => {
     const jobEndMs = 20 * L;
-    const it = await form({ groups: 3, prefersA: true, jobEndMs });
+    const it = await form({ groups: 3, priorities: PREFERS_A, jobEndMs });
     expect(await restart(it, A, 'stop')).toBeLessThan(jobEndMs + 5 * L);
   });
 });

@@ -6,9 +6,10 @@ import { L } from '../../support/constants.js';
 function watch() {
   const suspicion = new Suspicion(L);
   let report: HostReport = { ledCount: 5, silentAt: -Infinity, startedAt: -Infinity };
+  let isolatedAt = -Infinity;
   const observe = (change: Partial<HostReport>, at: number) => {
     report = { ...report, ...change };
-    suspicion.observe(report, at * L);
+    suspicion.observe(report, at * L, isolatedAt);
   };
   observe({}, 0);
   return {
@@ -16,6 +17,9 @@ function watch() {
     offer: (at: number) => suspicion.onOffer(at * L),
     leads: (ledCount: number, at: number) => observe({ ledCount }, at),
     fallsSilent: (at: number) => observe({ silentAt: at * L }, at),
+    isolateObserver: (at: number) => {
+      isolatedAt = at * L;
+    },
     restarts: (at: number) => observe({ startedAt: at * L }, at),
     /** The allowances just before `at`, and at that time. */
     around: (at: number) => [suspicion.allowance(at * L - 1), suspicion.allowance(at * L)],
@@ -96,6 +100,18 @@ describe('a host that falls silent as a leader', () => {
     host.fallsSilent(10);
     host.fallsSilent(140);
     expect(host.around(142)).toEqual([0, Infinity]);
+  });
+
+  test('starts over at 2 timeouts if the observer was isolated since the previous silence', () => {
+    const host = watch();
+    for (const at of [10, 20, 30]) host.fallsSilent(at);
+    host.isolateObserver(35);
+    host.leads(5, 36);
+    expect(host.around(62)).toEqual([0, Infinity]);
+    host.fallsSilent(40);
+    expect(host.around(42)).toEqual([0, Infinity]);
+    host.fallsSilent(50);
+    expect(host.around(58)).toEqual([0, Infinity]);
   });
 
   test('is not blamed twice for one silence, nor excused by winning an election', () => {
