@@ -8,7 +8,7 @@
  * - `S4`: a node votes once per term, and persists its state before sending it.
  * - `L1`: within six election timeouts after the faults end, all running members agree on a leader, even if a
  *   minority stays down. By the same deadline, a wiped node that started a second cluster has stopped leading
- *   it.
+ *   it. The leader then stays the same, except that balancing may move groups until the shares are even.
  * - `L2`: only a transfer or a pre-vote quorum starts a new term, and a vote request never deposes a leader.
  * - `JOB`: a job step starts only under the lease and never on a node with priority 0, and a handover waits
  *   for the running step. It does not pass over a ready voter with a higher priority.

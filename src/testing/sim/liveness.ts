@@ -27,11 +27,12 @@ export async function heal(
   const { leaderTimeoutMs, longestMs, groups } = cluster;
   const bound = from + HEAL_DEADLINE_TIMEOUTS * longestMs;
   const settled = groups?.options.balance ? from + BALANCE_DEADLINE_TIMEOUTS * longestMs : bound;
-  // Balancing may still move a group much later, to a host that the faults have made suspect.
-  const stableAt = groups?.options.balance ? Infinity : bound;
-  const views = sim.checker.groupCheckers.map((groupChecker) => new Agreement(sim, groupChecker, stableAt));
+  const views = sim.checker.groupCheckers.map((groupChecker) => new Agreement(sim, groupChecker, settled));
+  // A host that the faults have made suspect gets its share late, so groups may move until the shares are even.
+  let isBalancing = groups?.options.balance === true;
   const update = (): void => {
-    for (const view of views) view.update();
+    for (const view of views) view.update(isBalancing);
+    if (isBalancing && sim.state.scheduler.now >= bound) isBalancing = !hasEvenShares(sim, views);
   };
   await sim.runUntil(bound, update);
   if (!sim.state.isOver) for (const view of views) view.check();
@@ -48,6 +49,17 @@ export async function heal(
   if (!sim.state.isOver && sim.state.violations.length === 0 && isAtRest) checkHealth(sim);
   if (!sim.state.isOver) checkReadmitted(sim);
   return Math.max(...views.map(({ since }) => since)) - from;
+}
+
+/** Whether the running voters with the highest priority lead all groups, in numbers that differ by at most one. */
+function hasEvenShares(sim: Simulation, views: readonly Agreement[]): boolean {
+  const voters = sim.liveMembers.map(({ member }) => member).filter(({ observer }) => !observer);
+  const highest = Math.max(...voters.map(({ priority }) => priority));
+  const shares = voters
+    .filter(({ priority }) => priority === highest)
+    .map(({ ip }) => views.filter((view) => view.isLedBy(ip)).length);
+  const total = shares.reduce((sum, share) => sum + share, 0);
+  return total === views.length && Math.max(...shares) - Math.min(...shares) <= 1;
 }
 
 /**
@@ -85,14 +97,19 @@ class Agreement {
   #leader: string | null = null;
   #wasKnown = false;
 
-  /** @param settled The time after which the leader must not change. */
+  /** @param settled The time after which only balancing may change the leader. */
   constructor(sim: Simulation, groupChecker: GroupChecker, settled: number) {
     this.#sim = sim;
     this.#groupChecker = groupChecker;
     this.#settled = settled;
   }
 
-  update(): void {
+  isLedBy(ip: string): boolean {
+    const member = this.#sim.state.machine(ip).process?.groupMembers.get(this.#groupChecker.group);
+    return this.#leader !== null && member?.peer.leader?.ip === ip;
+  }
+
+  update(isBalancing: boolean): void {
     const [first = null, ...others] = this.#views();
     const leader = others.every((view) => view === first) ? first : null;
     if (leader === this.#leader) return;
@@ -100,7 +117,7 @@ class Agreement {
     this.#leader = leader;
     this.#wasKnown ||= leader !== null;
     this.since = leader === null ? Number.NaN : now;
-    if (now > this.#settled) this.#report('the leader changed');
+    if (now > this.#settled && !isBalancing) this.#report('the leader changed');
   }
 
   /**

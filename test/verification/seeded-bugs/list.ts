@@ -15,6 +15,7 @@ import { Registry } from '../../../src/core/registry/registry.js';
 import { Replication } from '../../../src/core/registry/replication.js';
 import { Snapshot } from '../../../src/core/registry/snapshot.js';
 import { Writes } from '../../../src/core/registry/writes.js';
+import { Balancer } from '../../../src/host/balance.js';
 import { CoalescedHeartbeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
 import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
 import { Mailbox } from '../../../src/runtime/driving/mailbox.js';
@@ -543,6 +544,22 @@ export const DEFECTS: readonly Defect[] = [
     wrong(CoalescedHeartbeats, 'addLed', function (right, replica) {
       right(replica);
       for (const { unconfirmed } of this.followers) unconfirmed.delete(replica);
+    }),
+  ),
+  defect(
+    'a spare group stays on its host, so that balancing ends',
+    simulator(1, { groups: 4 }),
+    // `planTransfers` is not a method, so reverse its order by `count` from inside its call of `sort`.
+    wrong(Balancer, 'check', (right, now) => {
+      const negated = (item: { count?: number }) => (item.count ? { ...item, count: -item.count } : item);
+      const undo = wrong(Array, 'sort', (sort, compare) =>
+        sort(compare && ((a, b) => compare(negated(a), negated(b)))),
+      )();
+      try {
+        right(now);
+      } finally {
+        undo();
+      }
     }),
   ),
 ];
