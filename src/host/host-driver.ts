@@ -162,11 +162,11 @@ export class HostDriver implements RunningHost {
     };
   }
 
-  /** Resigns if necessary and leaves a group. Returns its durable state, if any. */
-  async leave(group: string): Promise<StoredState | null> {
+  /** Leaves a group, and first resigns if `mayResign` is true. Returns its durable state, if any. */
+  async leave(group: string, mayResign: boolean): Promise<StoredState | null> {
     const groupDriver = this.groupDrivers.get(group);
     if (groupDriver === undefined) return null;
-    groupDriver.deliver(resignInTurn(0));
+    if (mayResign) groupDriver.deliver(resignInTurn(0));
     // Wait for pending saves before closing the group, for two reasons. The group's queued inputs cannot run
     // until the saves finish. Also, if the group is opened again later, it starts from the saved state.
     do await groupDriver.post(nothing).catch(nothing);

@@ -317,9 +317,10 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     const isPending = (): boolean => this.#departures.get(group) === departure;
     await group.beginStop();
     const driver = this.#driver;
+    const { mayTransfer, hasCrashed } = group.runner;
     // After a crash, leave it to the shutdown unless that has already finished.
-    if (!isPending() || (driver !== null && !group.mayTransfer)) return;
-    const stored = driver === null ? null : await driver.leave(group.name);
+    if (!isPending() || (driver !== null && hasCrashed && !mayTransfer)) return;
+    const stored = driver === null ? null : await driver.leave(group.name, mayTransfer);
     if (!isPending()) return;
     if (stored !== null && driver === this.#driver) this.#stored.set(group.name, stored);
     group.detach();
