@@ -25,7 +25,7 @@ export class ElectionChecker {
 
   onPreVoteRequest(member: GroupMember, number: number, { term, voteFor }: TermAndVote, now: number): void {
     if (member.round?.number !== number)
-      member.round = { number, term, voteFor, openedAt: now, grants: new Set([member.name]) };
+      member.round = { number, term, voteFor, openedAt: now, grants: new Set([member.ip]) };
   }
 
   /**
@@ -40,7 +40,7 @@ export class ElectionChecker {
     if (member.candidateTerm === term) return;
     member.candidateTerm = term;
     member.votes.clear();
-    member.votes.add(member.name);
+    member.votes.add(member.ip);
     const { round, name } = member;
     member.round = null;
     this.recordTerm(term);
@@ -58,7 +58,7 @@ export class ElectionChecker {
   onVoteReply(member: GroupMember, by: string, { granted, round, term, voteFor }: VoteReply): void {
     if (!granted || !this.#votersOf(member).has(by)) return;
     if (round === undefined) {
-      if (term === member.candidateTerm && voteFor === member.name) member.votes.add(by);
+      if (term === member.candidateTerm && voteFor === member.ip) member.votes.add(by);
     } else if (round === member.round?.number) member.round.grants.add(by);
   }
 
@@ -76,15 +76,14 @@ export class ElectionChecker {
    * the winner of a term may send heartbeats.
    */
   onWin(member: GroupMember, term: number): void {
-    const { name } = member;
+    const { ip, name } = member;
     const winner = this.#winners.get(term);
     if (winner === name) return;
     if (winner !== undefined) this.#report('S1', name, `won term ${term}, which ${winner} also won`);
     this.#winners.set(term, name);
     // The only voter of a cluster sends no vote requests, so the checker never sees its campaign. Count that
     // voter's vote for itself here.
-    const votes =
-      member.candidateTerm === term ? member.votes.size : Number(this.#votersOf(member).has(name));
+    const votes = member.candidateTerm === term ? member.votes.size : Number(this.#votersOf(member).has(ip));
     const majority = this.#majorityOf(member);
     if (votes < majority) this.#report('S1', name, `won term ${term} with ${votes} of ${majority} votes`);
   }

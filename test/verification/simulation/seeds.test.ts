@@ -70,6 +70,14 @@ test('a snapshot that is much larger than the history is fetched while writes co
   await expectNoViolations({ seed: 93_002_592, peers: 1, registry: true });
 });
 
+test('a host that leaves a group just after winning it again does not transfer during a job step', async () => {
+  await expectNoViolations({ seed: 1_386, peers: 3, groups: 4 });
+});
+
+test('a second process with the same id may win an election after it has been readmitted', async () => {
+  await expectNoViolations({ seed: 17_300_111, peers: 3, registry: true });
+});
+
 describe('when clock drift exceeds the `clockDrift` option', () => {
   test('split brain is the only violation', async () => {
     const seen = new Set<CheckName>();
