@@ -1,10 +1,13 @@
-import { describe, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
+import { Reports } from '../../../src/schedule/reporting/reports.js';
+import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.js';
 import { seedCount } from '../../support/brief.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { Cancels } from '../../support/schedules/cancels.js';
 import { LongRuns } from '../../support/schedules/long-runs.js';
 import { Operations } from '../../support/schedules/operations.js';
 import { KINDS } from '../../support/schedules/service.js';
+import { planted, wrong } from '../../verification/seeded-bugs/wrong.js';
 
 forbidUnhandledRejections();
 
@@ -22,6 +25,35 @@ test.each([75_178, 75_432])(
   'if the state is deleted while the cron expression changes, every lost run is still reported (seed %d)',
   (seed) => new Operations('nodes', seed).check(),
 );
+
+test('a deletion of the state may clear a lost run from the health report at once', () =>
+  new Operations('nodes', 576_087_791).check());
+
+test('a run may be interrupted if its leader is partitioned between storing the attempt and calling the job', () =>
+  new LongRuns('nodes', 17_200_172).check());
+
+test.each([
+  [
+    'the health report omits a lost run',
+    Operations,
+    /gave up on|skipped the/,
+    wrong(Reports, 'fault', (right, state) => (right(state)?.state === 'failed' ? null : right(state))),
+  ],
+  [
+    'a new leader does not wait for the run lease',
+    LongRuns,
+    /reported SCHEDULE_INTERRUPTED/,
+    wrong(TakeoverWait, 'check', () => 0),
+  ],
+])('the simulations detect this seeded bug: %s', async (_, Simulation, violation, plant) => {
+  const checkSeeds = async () => {
+    let failure = '';
+    for (let seed = 1; seed <= 30 && !violation.test(failure); seed++)
+      failure = await new Simulation('nodes', seed).check().then(() => '', String);
+    return failure;
+  };
+  expect(await planted([plant], checkSeeds)).toMatch(violation);
+});
 
 describe.each(KINDS)('when the schedule runs on %s,', (kind) => {
   test.each(SEEDS)(

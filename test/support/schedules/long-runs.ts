@@ -2,6 +2,7 @@ import { type RaftGroup, RaftHost } from 'raftbeat/host';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect } from 'vitest';
+import { recentOf } from '../../../src/schedule/state/recent.js';
 import type { Run, State } from '../../../src/schedule/state/state.js';
 import { L } from '../constants.js';
 import { fail, hang, START } from './schedule-cluster.js';
@@ -34,12 +35,15 @@ interface Call {
 /** A record that remembers every attempt that it has held. */
 class AuditedRecord extends MemoryRecord {
   readonly runs: Run[] = [];
+  /** The instance that claimed the latest attempt. */
+  claimant: string | undefined;
   onStored = (): void => {};
 
   override async swap(...args: Parameters<MemoryRecord['swap']>): Promise<boolean> {
     const isStored = await super.swap(...args);
     const [state] = Object.values<State>(JSON.parse(args[1]).schedules);
     if (isStored && state?.run) this.runs.push(state.run);
+    if (isStored) this.claimant = recentOf(state).at(-1)?.instance;
     if (isStored) this.onStored();
     return isStored;
   }
@@ -59,6 +63,8 @@ export class LongRuns {
   readonly #crashedAt = new Map<Instance, number>();
   /** The instances whose `stop()` or `leave()` has not resolved yet. */
   readonly #departing = new Set<Instance>();
+  /** The stored attempts whose instance then crashed or lost its connection. */
+  readonly #strandedClaims: Run[] = [];
   readonly #timeline: string[] = [];
   readonly #violations: string[] = [];
   /** The earliest time for another outage or pause. Two in a row would amount to a longer one. */
@@ -146,15 +152,26 @@ export class LongRuns {
     }
   }
 
-  /** Only a run that has not started may be overdue, and only a crash may interrupt one. */
+  /** Only a run that has not started may be overdue, and only a crash may interrupt one that has. */
   #isFalseAlarm({ code, message, at }: Problem): boolean {
     const dueMs = Date.parse(message.match(/\S+Z/)?.[0] ?? '');
     const starts = this.#service.starts.filter(({ scheduledAt }) => scheduledAt.getTime() === dueMs);
-    if (code === 'SCHEDULE_INTERRUPTED') return !starts.some(({ instance }) => this.#crashedAt.has(instance));
+    if (code === 'SCHEDULE_INTERRUPTED') {
+      // No other instance can tell whether the job of a stored attempt was ever called.
+      const hasUnusedClaim = this.#strandedClaims.some(
+        (run) => run.scheduledAtMs === dueMs && !starts.some(({ attempt }) => attempt === run.attempt),
+      );
+      return !hasUnusedClaim && !starts.some(({ instance }) => this.#crashedAt.has(instance));
+    }
     // A follower learns of a start only at its next successful read.
     if (code === 'SCHEDULE_OVERDUE')
       return !message.includes('cannot read its state') && starts.some((start) => start.at < at - 2 * L);
     return /SLOW_JOB|JOB_NOT_|SCHEDULE_CONFLICT|INTERNAL/.test(code);
+  }
+
+  #strandClaimOf({ ip }: Instance): void {
+    const run = this.#record.runs.at(-1);
+    if (run?.result === 'running' && this.#record.claimant === ip) this.#strandedClaims.push(run);
   }
 
   #isStored({ scheduledAtMs, attempt, end }: Call): boolean {
@@ -208,6 +225,7 @@ export class LongRuns {
     if (operation === 'partition') return this.#disconnect([target]).then(service.network.isolate(target.ip));
     if (operation === 'crash') {
       this.#crashedAt.set(target, world.now);
+      this.#strandClaimOf(target);
       return this.#replace(target);
     }
     if (this.#departing.has(target)) return;
@@ -250,7 +268,10 @@ export class LongRuns {
   }
 
   async #disconnect(instances: readonly Instance[]): Promise<void> {
-    for (const instance of instances) instance.isDisconnected = true;
+    for (const instance of instances) {
+      instance.isDisconnected = true;
+      this.#strandClaimOf(instance);
+    }
     await this.#waitOutFault();
     for (const instance of instances) instance.isDisconnected = false;
   }

@@ -33,6 +33,9 @@ const CALM_MS = 3 * FAILOVER_MS + 2 * L;
 /** How long the platform waits for a process to stop before it kills the process. */
 const GRACE_MS = 10_000;
 
+/** How often the health reports are read. */
+const SAMPLE_MS = 250;
+
 interface Variant extends Pick<ScheduleOptions, 'runLeaseMs' | 'retryDelaysMs'> {
   readonly usesRecord: boolean;
 }
@@ -74,7 +77,8 @@ export class Operations {
   readonly #hung: (() => void)[] = [];
   /** A separate stream, so that the seeds of past failures keep their operations. */
   readonly #hardware: SimRandom;
-  #hasDeleted = false;
+  /** When each call of `deleteState` began and ended. */
+  readonly #deletions: { readonly from: number; readonly until: number }[] = [];
   #hangsNext = false;
   #isFaulty = true;
 
@@ -157,8 +161,10 @@ export class Operations {
       const isCleared = [...this.#completed].some(
         ([tick, time]) => tick >= rangeIn(message)[0] && time <= at + 2 * L,
       );
+      // A deletion of the state clears it too, possibly before the next sample.
+      const isDeleted = this.#deletions.some(({ from, until }) => from <= at + SAMPLE_MS && until >= at);
       const isListed = this.#faultyAt.some((time) => time >= at && time <= at + 2 * L);
-      expect(hasStopped || isCleared || isListed, message).toBe(true);
+      expect(hasStopped || isCleared || isDeleted || isListed, message).toBe(true);
     }
   }
 
@@ -185,7 +191,10 @@ export class Operations {
    */
   #isDue(tick: number): boolean {
     const [first] = this.#service.starts;
-    return this.#isWatched(tick) || (first !== undefined && START + first.at < tick && !this.#hasDeleted);
+    return (
+      this.#isWatched(tick) ||
+      (first !== undefined && START + first.at < tick && this.#deletions.length === 0)
+    );
   }
 
   #isWatched(tick: number): boolean {
@@ -270,8 +279,9 @@ export class Operations {
     const service = this.#service;
     if (operation === 'runNow')
       return void this.#requested.push((await service.finish(control.runNow())).getTime());
-    this.#hasDeleted = true;
+    const from = service.world.now;
     await service.finish(control.deleteState()).finally(() => {
+      this.#deletions.push({ from, until: service.world.now });
       for (const tick of this.#requested) this.#abandoned.add(tick);
     });
   }
@@ -279,7 +289,7 @@ export class Operations {
   async #advance(ms: number): Promise<void> {
     const { world } = this.#service;
     for (const end = world.now + ms; world.now < end; ) {
-      await world.advance(Math.min(250, end - world.now));
+      await world.advance(Math.min(SAMPLE_MS, end - world.now));
       if (this.#service.instances.some(({ faults }) => faults.length > 0)) this.#faultyAt.push(world.now);
     }
   }

@@ -96,7 +96,7 @@ test('a duplicate of an applied write gets its original result during the wait',
   expect(await cluster.settle(cluster.network.receive(A, original?.request))).toEqual(original?.reply);
 });
 
-test.each(seeds(3))(
+test.each([...seeds(3), ...sweepOr([17_400_001], [])])(
   'at 200 writes a second, no handover becomes an election, and no write is lost or repeated (seed %i)',
   async (seed) => {
     const { cluster } = await registryCluster();
@@ -128,7 +128,8 @@ test.each(seeds(3))(
       await write(30);
       expect(node.fencingToken).toBe(term + 1);
     }
-    await cluster.advance(H);
+    // A follower whose reply is slow applies the last write one heartbeat interval after its commit.
+    await cluster.advance(2 * H);
     for (const [key, outcome] of outcomes) {
       expect(outcome).toMatch(/^(written|NO_LEADER|NOT_LEADER)$/);
       expect(cluster.node(A).getDatum(key)?.timestamp).toBe(outcome === 'written' ? 1 : undefined);

@@ -39,6 +39,8 @@ interface Run {
 interface Registration {
   readonly index: number;
   lastRun: Run | null;
+  /** Whether the job has failed with `retry`, and has not succeeded since. This outlasts its fault in `health`. */
+  hasFailed?: boolean;
 }
 
 interface SimNode extends JobMember {
@@ -49,6 +51,8 @@ interface SimNode extends JobMember {
   notHungAt: number;
   /** When the node was last seen with a job fault, or restarting. */
   troubledAt: number;
+  /** The latest term in which the node, as the leader, had a failed job. */
+  failedIn: number | null;
 }
 
 const ignore = (): void => {};
@@ -92,6 +96,7 @@ export class JobSimulation {
       warnedIn: null,
       notHungAt: 0,
       troubledAt: 0,
+      failedIn: null,
     }));
     delayTransferReplies(cluster.network, () =>
       this.#isChaotic ? this.#random.pick([1, 0.7 * L, 2 * L]) : 1,
@@ -171,14 +176,14 @@ export class JobSimulation {
   #register(node: SimNode, job: Registration): void {
     const retry = job.index === 0 || this.#random.chance(0.5);
     node.raft
-      .whileLeader((context) => this.#execute(node, job, context), { retry })
+      .whileLeader((context) => this.#execute(node, job, context, retry), { retry })
       .catch(async () => {
         await this.#sleep(this.#delay(8 * L));
         if (node.jobs.includes(job)) this.#register(node, job);
       });
   }
 
-  async #execute(node: SimNode, job: Registration, context: LeaderContext): Promise<void> {
+  async #execute(node: SimNode, job: Registration, context: LeaderContext, retry: boolean): Promise<void> {
     const run: Run = { node, token: context.fencingToken, abortedAt: Infinity, outcome: 'pending' };
     this.#checkNoOverlap(node, job);
     context.signal.addEventListener('abort', () => (run.abortedAt = this.#cluster.world.now));
@@ -189,8 +194,13 @@ export class JobSimulation {
       else if (job.index === 0) await this.#failAfter(20);
       else await untilAborted(context).then(() => this.#sleep(this.#delay(L / 2)));
       run.outcome = 'returned';
+      if (!context.signal.aborted) job.hasFailed = false;
     } catch (error) {
       run.outcome = 'threw';
+      if (!context.signal.aborted) {
+        job.hasFailed = retry;
+        node.failedIn = run.token;
+      }
       throw error;
     } finally {
       this.#working.delete(run);
@@ -244,6 +254,8 @@ export class JobSimulation {
       const { jobFaults } = node.service.metrics().health;
       if (!jobFaults.some(({ state }) => state === 'hung')) node.notHungAt = now;
       if (jobFaults.length > 0 || node === this.#restarting) node.troubledAt = now;
+      if (jobFaults.some(({ state }) => state === 'failed'))
+        node.failedIn = node.raft.fencingToken ?? node.failedIn;
     }
   }
 
@@ -255,7 +267,14 @@ export class JobSimulation {
     // The former leader needs time to learn of a change in its peers' jobs. Early in its term, its previous
     // transfer can also time out, after which a healthy peer is not ready until the next heartbeat.
     if (former?.term !== term - 1 || now - former.at < L + SAMPLE_MS || now - node.notHungAt < L) return;
-    if (this.#nodes.some((other) => other !== former.node && now - other.troubledAt > 3 * L))
+    // A handover for a failed job skips a node that has had its turn (see "Failed jobs" in protocol.md).
+    const isSkipped = ({ jobs }: SimNode) =>
+      former.node.failedIn === former.term && jobs.some(({ hasFailed }) => hasFailed);
+    if (
+      this.#nodes.some(
+        (other) => other !== former.node && now - other.troubledAt > 3 * L && !isSkipped(other),
+      )
+    )
       this.#violate('successor: a node with a hung job took over, although another node is healthy');
   }
 

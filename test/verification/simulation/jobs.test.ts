@@ -1,9 +1,10 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { describe, expect, test } from 'vitest';
+import { FailurePolicy } from '../../../src/runtime/jobs/failure-policy.js';
 import { JobRunner } from '../../../src/runtime/jobs/job-runner.js';
 import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
 import { seedCount } from '../../support/brief.js';
-import { PEER_CLUSTERS } from '../../support/jobs/clusters.js';
+import { nodeCluster, PEER_CLUSTERS } from '../../support/jobs/clusters.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { type Plant, planted, wrong } from '../seeded-bugs/wrong.js';
 import { JobSimulation } from './job-simulation.js';
@@ -52,7 +53,16 @@ const BUGS: readonly (readonly [bug: string, violation: RegExp, plants: readonly
       }),
     ],
   ],
+  [
+    'a node does not tell its leader about a hung job',
+    /^successor/,
+    [wrong(FailurePolicy, 'shouldAvoidLeadership', () => false)],
+  ],
 ];
+
+test('a handover for a failed job may skip a node that has had its turn, for one with a hung job', async () => {
+  expect((await new JobSimulation(nodeCluster(3), 17_200_049).run()).violations).toEqual([]);
+});
 
 describe.each(PEER_CLUSTERS)('the job simulation on a %s', (_, create) => {
   const violationsOf = async (seed: number) => (await new JobSimulation(create(3), seed).run()).violations;
