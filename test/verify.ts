@@ -223,7 +223,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     about: 'deterministic fault simulation on virtual time',
     minutes: 1,
     isDeterministic: true,
-    commands: [`${tests('verification/simulation')} ${LONG_TIMEOUT}`],
+    commands: [`${tests('verification/simulation', 'verification/explore')} ${LONG_TIMEOUT}`],
   },
   aging: {
     about: 'leaks and slowdowns in 10,000 leader changes and a year of daily runs, on virtual time',

@@ -49,6 +49,18 @@ jobs:
           node-version: 24
       - run: npm ci
       - run: npm run verify -- compose
+  # The other jobs replay fixed seeds. This one starts from a random seed.
+  explore:
+    if: github.event_name != 'schedule' || github.event.repository.visibility == 'public'
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
+        with:
+          node-version: 24
+      - run: npm ci
+      - run: npm run explore -- --minutes 45
   # One job per part, because the larger parts have thousands of mutants each.
   mutation:
     if: github.event_name != 'schedule' || github.event.repository.visibility == 'public'

@@ -132,6 +132,11 @@ test('the nightly workflow runs the Compose test outside a container, and fails 
   expect(nightly.compose.steps).toContainEqual({ run: 'npm run verify -- compose' });
 });
 
+test('only the nightly workflow tries new seeds', async () => {
+  expect(nightly.explore.steps).toContainEqual({ run: 'npm run explore -- --minutes 45' });
+  expect(JSON.stringify([ci, release, await dryRun('--full')])).not.toContain('explore');
+});
+
 test('the nightly workflow runs every part of mutation testing', () => {
   const { status, stderr } = tsx('test/verification/mutation/run.ts', '--part', 'none');
   expect(status).toBe(2);

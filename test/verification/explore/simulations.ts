@@ -1,0 +1,51 @@
+// The simulations of `npm run explore`. This file is the entry point of its workers.
+import { formatReport, simulate } from 'raftbeat/testing';
+import { SimRandom } from '../../../src/testing/sim/random.js';
+import { groupCluster, nodeCluster, type PeerCluster } from '../../support/jobs/clusters.js';
+import { runChaos } from '../../support/replicas/chaos.js';
+import { Cancels } from '../../support/schedules/cancels.js';
+import { FaultyRun } from '../../support/schedules/faulty-run.js';
+import { LongRuns } from '../../support/schedules/long-runs.js';
+import { Operations } from '../../support/schedules/operations.js';
+import { KINDS, type Kind } from '../../support/schedules/service.js';
+import { RecurringFaults } from '../../support/virtual/recurring-faults.js';
+import { optionsOf, sharesOf } from '../simulation/arguments.js';
+import { JobSimulation } from '../simulation/job-simulation.js';
+import { type Simulations, serve } from './serve.js';
+
+serve({
+  nodes: (seed) => checkSimulator(seed, '--elections', ...nodeFlags(seed)),
+  groups: (seed) => checkSimulator(seed, `--groups=${1 + (seed % 6)}`),
+  registry: (seed) => checkSimulator(seed, '--registry', ...nodeFlags(seed)),
+  replicas: runChaos,
+  'jobs/nodes': (seed) => checkJobs(nodeCluster(3), seed),
+  'jobs/groups': (seed) => checkJobs(groupCluster(3), seed),
+  'faulty-run': (seed) => new FaultyRun(seed).check(),
+  ...onEachKind('operations', (kind, seed) => new Operations(kind, seed).check()),
+  ...onEachKind('long-runs', (kind, seed) => new LongRuns(kind, seed).check()),
+  ...onEachKind('cancels', (kind, seed) => new Cancels(kind, seed).check()),
+  'recurring-faults': (seed) => new RecurringFaults(seed).check(),
+});
+
+function onEachKind(name: string, check: (kind: Kind, seed: number) => Promise<void>): Simulations {
+  return Object.fromEntries(KINDS.map((kind) => [`${name}/${kind}`, (seed) => check(kind, seed)]));
+}
+
+function nodeFlags(seed: number): readonly string[] {
+  const random = new SimRandom(seed, 'flags');
+  return ['--release', '--broadcasts'].filter(() => random.chance(0.2));
+}
+
+/** Runs one seed as `npm run sim` does with these flags. */
+async function checkSimulator(seed: number, ...flags: readonly string[]): Promise<void> {
+  const peers = new SimRandom(seed, 'peers').pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 7]);
+  const args = [`--seed=${seed}`, `--peers=${peers}`, ...flags];
+  const report = await simulate(optionsOf(seed, sharesOf(args)[0]!));
+  if (report.violations.length > 0)
+    throw new Error(`${formatReport(report)}\nTo minimize the faults: npm run sim -- ${args.join(' ')}`);
+}
+
+async function checkJobs(cluster: PeerCluster, seed: number): Promise<void> {
+  const { violations } = await new JobSimulation(cluster, seed).run();
+  if (violations.length > 0) throw new Error(violations.join('\n'));
+}
