@@ -22,6 +22,7 @@ export const RELEASED = [
   '1.0.0-rc.3',
   '1.0.0-rc.4',
   '1.0.0-rc.5',
+  '1.0.0-rc.6',
 ] as const;
 export type Release = (typeof RELEASED)[number];
 
