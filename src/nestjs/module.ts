@@ -24,8 +24,14 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
   alwaysTransient: true,
 }).build();
 
-/** The jobs that a subclass starts and stops itself. A private field would make the class's type nominal. */
-const ownJobs: WeakMap<RaftbeatModule, Jobs> = new WeakMap();
+/** Set for a subclass that starts and stops the jobs itself. A private field would make the class's type nominal. */
+const containers: WeakMap<RaftbeatModule, ModulesContainer> = new WeakMap();
+
+/** `Jobs` cannot be injected, because a test's subclass may provide only a fake elector. */
+function ownJobs(module: RaftbeatModule): readonly Jobs[] {
+  const modules = [...(containers.get(module)?.values() ?? [])];
+  return modules.flatMap(({ providers }) => (providers.get(Jobs)?.instance as Jobs | undefined) ?? []);
+}
 
 /**
  * Runs the {@link LeaderCron}, {@link LeaderInterval} and {@link WhileLeader} methods of an application, and
@@ -34,6 +40,7 @@ const ownJobs: WeakMap<RaftbeatModule, Jobs> = new WeakMap();
  * Jobs start after every other `onApplicationBootstrap` hook. A shutdown waits for them,
  * before any other `onModuleDestroy` hook: for up to `handoverMs`, or until a run with `runLeaseMs` has ended.
  * A subclass with its own `imports` runs the jobs too, but does not guarantee this order.
+ * If it also replaces `providers`, as a test's stub does, it runs no jobs.
  *
  * @example
  * ```ts
@@ -59,23 +66,23 @@ export class RaftbeatModule {
   }
 
   /** @internal */
-  constructor(modules: ModulesContainer, jobs: Jobs) {
+  constructor(modules: ModulesContainer) {
     noteModule();
     // This module can hold the user's options class, which must be initialized after the modules that it uses.
     placeAtBothEnds(modules.values(), [RaftbeatLifecycleModule, RaftbeatModule], RaftbeatShutdownModule);
     // A subclass's `imports` replace the inherited list, and with it the modules that hold the hooks.
     if (![...modules.values()].some(({ metatype }) => metatype === RaftbeatLifecycleModule))
-      ownJobs.set(this, jobs);
+      containers.set(this, modules);
   }
 
   /** @internal */
   async onApplicationBootstrap(): Promise<void> {
-    await ownJobs.get(this)?.start();
+    for (const jobs of ownJobs(this)) await jobs.start();
   }
 
   /** @internal */
   async onModuleDestroy(): Promise<void> {
-    await ownJobs.get(this)?.stop();
+    for (const jobs of ownJobs(this)) await jobs.stop();
   }
 }
 
@@ -149,4 +156,3 @@ Module({
   exports: [ELECTOR, Jobs],
 })(RaftbeatModule);
 Inject(ModulesContainer)(RaftbeatModule, undefined, 0);
-Inject(Jobs)(RaftbeatModule, undefined, 1);

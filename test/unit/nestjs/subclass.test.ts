@@ -1,4 +1,4 @@
-import { type DynamicModule, Module, type ModuleMetadata, type Type } from '@nestjs/common';
+import { type DynamicModule, Module, type ModuleMetadata, Scope, type Type } from '@nestjs/common';
 import { ELECTOR, type LeaderContext, RaftbeatModule, WhileLeader } from 'raftbeat/nestjs';
 import { expect, test } from 'vitest';
 import { A } from '../../support/constants.js';
@@ -58,4 +58,27 @@ test.each([
   }
   await stepsOf(JobsModule, metadata, steps);
   expect(withoutPool(steps)).toEqual(['starting', 'job started', 'job finished', 'stopped']);
+});
+
+test('a subclass that provides only a fake elector starts and stops', async () => {
+  const fake = { isLeader: () => true };
+  class Stub extends RaftbeatModule {}
+  Module({ imports: [], providers: [{ provide: ELECTOR, useValue: fake }], exports: [ELECTOR] })(Stub);
+  const app = new Application();
+  const context = await app.bootModule(moduleOf('AppModule', { imports: [Stub] }));
+  expect(context.get(ELECTOR)).toBe(fake);
+  await app.finish(context.close());
+});
+
+test('a subclass with its own imports reports options that depend on a request-scoped provider', async () => {
+  class JobsModule extends RaftbeatModule {}
+  const providers = [{ provide: 'db', scope: Scope.REQUEST, useFactory: () => ({}) }];
+  Module({ imports: [moduleOf('DbModule', { providers, exports: ['db'] })] })(JobsModule);
+  const raftbeat = {
+    ...JobsModule.forRootAsync({ inject: ['db'], useFactory: () => ({}) }),
+    module: JobsModule,
+  };
+  const app = new Application();
+  await app.bootModule(moduleOf('AppModule', { imports: [raftbeat] }));
+  expect(app.logs).toEqual([expect.stringMatching(/^no job runs.*request-scoped/)]);
 });

@@ -49,6 +49,10 @@ export function testStartup(project: Project): void {
     expect(await linesOf('early-close')).toEqual(['closed after 0 starts']);
   });
 
+  test('a subclass that provides only a fake elector starts and stops', async () => {
+    expect(await linesOf('stub')).toEqual(['fake', 'closed']);
+  });
+
   test.each(['the class', 'forRoot', 'forRootAsync'])(
     'a subclass with its own imports starts and stops its jobs once (registered with %s)',
     async (registration) => {
