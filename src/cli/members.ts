@@ -113,7 +113,7 @@ async function change(
 function priorityIgnored(ip: string, url: string): RaftError {
   return new RaftError(
     'UNSUPPORTED',
-    `${ip} was added with priority 1, because ${url} runs a version without --priority; remove it, and add it through an upgraded node`,
+    `"${ip}" was added with priority 1, because ${url} runs a version without --priority; remove it, and add it through an upgraded node`,
   );
 }
 

@@ -223,7 +223,7 @@ export function successor(core: Core, to?: string): string {
     throw refusal(core, 'UNSUPPORTED', 'the Nacos rules do not support leadership transfer');
   const target = bestTarget(core, to);
   if (target !== undefined) return target;
-  const problem = to === undefined ? 'there is no other' : `${to} is not another`;
+  const problem = to === undefined ? 'there is no other' : `"${to}" is not another`;
   throw refusal(core, 'BAD_TARGET', `cannot transfer leadership: ${problem} voter with priority > 0`);
 }
 

@@ -40,7 +40,7 @@ export function findOwnAddress(
   const exact = members.find((member) => isSameNodeId(member, address ?? ''));
   const local = exact ? [exact] : address ? onHost(members, address) : onThisMachine(members, env);
   if (local.length === 0) {
-    const subject = address ? `RAFTBEAT_ADDRESS (${address})` : `this host (${hostname()})`;
+    const subject = address ? `RAFTBEAT_ADDRESS ("${address}")` : `this host (${hostname()})`;
     throw notFound(`${subject} is not in RAFTBEAT_MEMBERS`, members);
   }
   const instance = env['NODE_APP_INSTANCE']?.trim();
@@ -50,12 +50,16 @@ export function findOwnAddress(
   if (own !== undefined) return own;
   throw new RaftError(
     'BAD_OPTION',
-    `NODE_APP_INSTANCE is ${instance}, but RAFTBEAT_MEMBERS lists only ${local.join(', ')} on this host; list one member per pm2 instance`,
+    `NODE_APP_INSTANCE is ${instance}, but RAFTBEAT_MEMBERS lists only ${quoteAll(local)} on this host; list one member per pm2 instance`,
   );
 }
 
 function notFound(problem: string, choices: readonly string[]): RaftError {
-  return new RaftError('BAD_OPTION', `${problem}; set RAFTBEAT_ADDRESS to one of ${choices.join(', ')}`);
+  return new RaftError('BAD_OPTION', `${problem}; set RAFTBEAT_ADDRESS to one of ${quoteAll(choices)}`);
+}
+
+function quoteAll(members: readonly string[]): string {
+  return members.map((member) => `"${member}"`).join(', ');
 }
 
 function onThisMachine(members: readonly string[], env: Environment): readonly string[] {

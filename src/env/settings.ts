@@ -80,7 +80,7 @@ function readMembers(env: Environment, canJoin: boolean): Members | undefined {
   );
   const keys = members.map(idOf).map(nodeIdKey);
   const repeated = keys.find((key, at) => keys.indexOf(key) !== at);
-  if (repeated !== undefined) throw new RaftError('BAD_OPTION', `RAFTBEAT_MEMBERS lists ${repeated} twice`);
+  if (repeated !== undefined) throw new RaftError('BAD_OPTION', `RAFTBEAT_MEMBERS lists "${repeated}" twice`);
   if (members.length > 0 || (canJoin && text.startsWith('['))) return members;
   if (!/^\W*production\W*$/i.test(env['NODE_ENV'] ?? '')) return undefined;
   throw new RaftError(

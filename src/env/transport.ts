@@ -75,7 +75,7 @@ function requireAuthentication(
   const exposed = hosts.find((host) => host !== undefined && !isLoopback(host));
   if (exposed === undefined && (endpoints !== null || bind?.host !== undefined)) return;
   const reason =
-    exposed === undefined ? 'http.address may return any address' : `${exposed} is not a loopback address`;
+    exposed === undefined ? 'http.address may return any address' : `"${exposed}" is not a loopback address`;
   throw new RaftError(
     'BAD_OPTION',
     `RAFTBEAT_SECRET is required because ${reason}. Give every node the same secret of at least 16 characters, for example from "openssl rand -hex 32"`,

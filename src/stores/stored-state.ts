@@ -6,7 +6,7 @@ import type { StoredState } from '../core/outputs.js';
 export function checkOwner(path: string, owner: string, ip: string): void {
   if (isSameNodeId(owner, ip)) return;
   const remedy = 'check the store path and the `ip` option';
-  throw new RaftError('STORE_MISMATCH', `${path} belongs to ${owner}, not to ${ip}: ${remedy}`, {
+  throw new RaftError('STORE_MISMATCH', `${path} belongs to "${owner}", not to "${ip}": ${remedy}`, {
     ip: owner,
   });
 }

@@ -58,7 +58,7 @@ export class MemoryNetwork {
   /** @internal */
   attach(ip: string, receive: Receive): void {
     if (this.#receivers.has(nodeIdKey(ip)))
-      throw new RaftError('DUPLICATE_PEER', `${ip} is already on this network`, { ip });
+      throw new RaftError('DUPLICATE_PEER', `"${ip}" is already on this network`, { ip });
     this.#receivers.set(nodeIdKey(ip), receive);
   }
 

@@ -225,13 +225,13 @@ export class MemberChanges {
     if (action === 'promote' && this.#hasOtherStore(ip))
       throw new RaftError(
         'BAD_TARGET',
-        `${ip} started with an empty store after it was listed; remove it and add it again`,
+        `"${ip}" started with an empty store after it was listed; remove it and add it again`,
       );
     const members = changeMembers(this.#host.datums.memberList, change);
     if (this.#host.requireElectable && !members.some(canLead))
       throw new RaftError(
         'BAD_TARGET',
-        `cannot ${action} ${ip}: it is the last voter with a priority above 0`,
+        `cannot ${action} "${ip}": it is the last voter with a priority above 0`,
       );
     return members;
   }
@@ -267,7 +267,7 @@ export class MemberChanges {
       ? 'no available voter could become the leader'
       : `only ${present.length} of ${voters.length} voters could vote, which is not a quorum`;
     const reasons = [...absent.values()].filter((reason) => reason !== null).join('; ');
-    return new RaftError('BUSY', `cannot ${action} ${ip} now: ${problem} (${reasons}); retry later`);
+    return new RaftError('BUSY', `cannot ${action} "${ip}" now: ${problem} (${reasons}); retry later`);
   }
 
   #whyAbsent(ip: string, since: number): string | null {
@@ -335,5 +335,5 @@ function changeInProgress(): RaftError {
 }
 
 function stillCatchingUp(ip: string): RaftError {
-  return new RaftError('BUSY', `${ip} is still catching up; retry later`);
+  return new RaftError('BUSY', `"${ip}" is still catching up; retry later`);
 }

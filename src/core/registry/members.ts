@@ -76,18 +76,18 @@ export function changeMembers(
   const { action, ip } = change;
   const present = findMember(members, ip);
   if (action === 'add') {
-    if (present !== undefined) throw badTarget(`${ip} is already a member`);
+    if (present !== undefined) throw badTarget(`"${ip}" is already a member`);
     const { priority = 1, learner } = change;
     return [...members, { ip, priority, observer: true, ...(learner === undefined ? {} : { learner }) }];
   }
-  if (present === undefined) throw badTarget(`${ip} is not a member`);
+  if (present === undefined) throw badTarget(`"${ip}" is not a member`);
   const others = members.filter((member) => member !== present);
   if (action === 'remove') {
     if (others.every(({ observer }) => observer))
-      throw badTarget(`cannot remove ${ip}: it is the last voter`);
+      throw badTarget(`cannot remove "${ip}": it is the last voter`);
     return others;
   }
-  if (!present.observer) throw badTarget(`${ip} is already a voter`);
+  if (!present.observer) throw badTarget(`"${ip}" is already a voter`);
   return withFounder(members, UNKNOWN_FOUNDING).map((member) =>
     member === present ? { ...present, observer: false } : member,
   );

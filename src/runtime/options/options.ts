@@ -222,7 +222,7 @@ function resolveMembers(
   if (members.length === 0 && canJoin) return [{ ip, observer: true }];
   const isOwn = (member: string | Member): boolean =>
     isSameNodeId(String(typeof member === 'string' ? member : member?.ip), ip);
-  checkOption('members', members.some(isOwn), `a list that includes this node (${ip})`, members);
+  checkOption('members', members.some(isOwn), `a list that includes this node ("${ip}")`, members);
   const hasVoter = members.some((member) => typeof member === 'string' || member?.observer !== true);
   checkOption('members', hasVoter, 'at least one voting member', members);
   if (members.some((member) => (typeof member === 'string' ? member : member?.ip) === ip)) return members;
@@ -248,7 +248,7 @@ function resolveTransport(transport: Transport | undefined, { ips }: Membership,
 const NO_TRANSPORT: Transport = {
   start: async () => {},
   request: async (to) => {
-    throw new RaftError('UNREACHABLE', `cannot reach ${to}: this node has no transport`, { ip: to });
+    throw new RaftError('UNREACHABLE', `cannot reach "${to}": this node has no transport`, { ip: to });
   },
   stop: async () => {},
 };

@@ -71,5 +71,5 @@ function alone(ip: string, list?: StoredDatum): Omit<StoredDatum, 'revision'> {
 }
 
 export function emptyStore(ip: string): RaftError {
-  return new RaftError('BAD_TARGET', `the store of ${ip} is empty: there is nothing to recover from`);
+  return new RaftError('BAD_TARGET', `the store of "${ip}" is empty: there is nothing to recover from`);
 }

@@ -149,7 +149,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
     if (signal.aborted) throw aborted(to, signal.reason);
     const endpoint = parseEndpoint(this.options.address(to));
     if (endpoint === null)
-      throw new RaftError('UNREACHABLE', `the address of ${to} is not a valid host:port`, { ip: to });
+      throw new RaftError('UNREACHABLE', `the address of "${to}" is not a valid host:port`, { ip: to });
     const { host, port } = endpoint;
     const all = { ...headers, 'content-length': Buffer.byteLength(body) };
     const options: PeerRequestOptions = {

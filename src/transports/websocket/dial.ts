@@ -42,7 +42,7 @@ export async function dial<T>(
   const host = address(to);
   const endpoint = parseEndpoint(host);
   if (endpoint === null)
-    throw new RaftError('UNREACHABLE', `the address of ${to} is not a valid host:port`, { ip: to });
+    throw new RaftError('UNREACHABLE', `the address of "${to}" is not a valid host:port`, { ip: to });
   const connection = await connect(endpoint, tls, signal).catch((cause: Error) => {
     throw signal.aborted ? aborted(to, signal.reason) : unreachable(to, cause);
   });

@@ -44,7 +44,7 @@ test.each([
   ['if the secret is not given', { secret: SECRET }, true, {}, 'not signed with the secret'],
   ['if the cluster has no secret', {}, true, {}, 'remoteOrders: true'],
   ['if the cluster has no registry', { secret: SECRET }, false, WITH_SECRET, 'registry option'],
-  ['if the named node is not a member', { secret: SECRET }, true, WITH_SECRET, 'nobody:1 is not a member'],
+  ['if the named node is not a member', { secret: SECRET }, true, WITH_SECRET, '"nobody:1" is not a member'],
 ])('`raftbeat members` fails and changes nothing %s', async (_, options, registry, env, why) => {
   const { leader, members } = await cluster(options, { registry });
   const { code, stdout, stderr } = await raftbeat(['members', leader.ip, '--remove', 'nobody:1'], env);
@@ -139,7 +139,7 @@ test('`raftbeat members --add` fails if an older version has ignored --priority'
   const { HttpTransport: OldTransport } = await previous.import<typeof import('raftbeat/http')>('./http');
   expect(await addWithPriority(OldNode, OldTransport)).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining('was added with priority 1'),
+    stderr: expect.stringContaining('" was added with priority 1'),
     priority: 1,
   });
 });

@@ -63,7 +63,7 @@ test('`raftbeat recover` accepts a FileGroupStore directory', async () => {
 test("`raftbeat recover` rejects another node's store, and a store in use", async () => {
   const path = await usedStore();
   const other = await raftbeat(['recover', 'b', path]);
-  expect([other.code, other.stderr]).toEqual([1, expect.stringContaining('belongs to a, not to b')]);
+  expect([other.code, other.stderr]).toEqual([1, expect.stringContaining('belongs to "a", not to "b"')]);
   const store = new FileStore(path);
   const stored = await store.open('a');
   cleanups.push(() => store.close());

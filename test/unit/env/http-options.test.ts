@@ -36,7 +36,7 @@ test.each([
 });
 
 test.each([
-  ['b is not a loopback address', { MEMBERS: '127.0.0.1:1,b:1', ADDRESS: '127.0.0.1:1' }, {}],
+  ['"b" is not a loopback address', { MEMBERS: '127.0.0.1:1,b:1', ADDRESS: '127.0.0.1:1' }, {}],
   ['http.address may return any address', NAMED, { address }],
 ])('fromEnv explains that a secret is required because %s', (reason, env, http) => {
   expect(() => create(env, { http })).toThrow(`RAFTBEAT_SECRET is required because ${reason}.`);

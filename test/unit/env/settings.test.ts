@@ -147,7 +147,7 @@ test.each([
 });
 
 test.each([
-  ['RAFTBEAT_ADDRESS (d:1) is not in RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_ADDRESS: 'd:1' }],
+  ['RAFTBEAT_ADDRESS ("d:1") is not in RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_ADDRESS: 'd:1' }],
   ['this host', { RAFTBEAT_MEMBERS: 'other.invalid:1' }],
   ['several of RAFTBEAT_MEMBERS', { RAFTBEAT_MEMBERS: '127.0.0.1:1,127.0.0.1:2', NODE_APP_INSTANCE: ' ' }],
 ])('when fromEnv cannot determine the address of this node, the error contains "%s"', (reason, env) => {

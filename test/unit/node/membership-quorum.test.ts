@@ -38,7 +38,7 @@ describe('when too few voters are available to commit a membership change', () =
       await expect(cluster.settle(cluster.node(caller).removePeer(B))).rejects.toMatchObject({
         code: 'BUSY',
         message:
-          'cannot remove b:1 now: only 1 of 2 voters could vote, which is not a quorum (c:1 is not responding); retry later',
+          'cannot remove "b:1" now: only 1 of 2 voters could vote, which is not a quorum (c:1 is not responding); retry later',
       });
       expect(cluster.world.now - began).toBeGreaterThanOrEqual(L);
       expect(cluster.world.now - began).toBeLessThan(L + H / 2);
@@ -263,7 +263,7 @@ describe('promote()', () => {
     await cluster.wipe(D);
     cluster.network.treat((from) => (from === D ? LOSE : null));
     await cluster.start([D], { members: [], leaderTimeoutMs: 10 * L });
-    await expect(cluster.settle(cluster.node(A).promote(D))).rejects.toThrow('d:1 is still catching up');
+    await expect(cluster.settle(cluster.node(A).promote(D))).rejects.toThrow('"d:1" is still catching up');
   });
 
   test('rejects an offline observer if the cluster would have no quorum after the promotion', async () => {

@@ -214,7 +214,7 @@ test.each([A, B])(
     const cluster = await withData(ONE_ELECTABLE, { requireElectable: true });
     await expect(cluster.settle(cluster.node(via).removePeer(A))).rejects.toMatchObject({
       code: 'BAD_TARGET',
-      message: expect.stringContaining('cannot remove a:1: it is the last voter with a priority above 0'),
+      message: expect.stringContaining('cannot remove "a:1": it is the last voter with a priority above 0'),
     });
     await cluster.settle(cluster.node(via).removePeer(C));
     expect([cluster.leaders, cluster.messages(via, 'NO_LEADER')]).toEqual([[A], []]);
