@@ -43,6 +43,24 @@ describe('a suspect host', () => {
     expect(await restart(it, A, 'stop')).toBeLessThan(5 * L);
   });
 
+  slowTest('is not excused by hosts that hand groups to each other while it is down', async () => {
+    const it = await form();
+    await restart(it, A, 'crash');
+    await it.world.advance(L);
+    it.crash(A);
+    await it.world.advance(0.6 * L);
+    for (const [from, to] of [
+      [B, C],
+      [C, B],
+    ] as const) {
+      const group = it.host(from).groups.find((each) => each.isLeader())!;
+      await it.world.settle(group.resign(to), L);
+    }
+    await it.world.advance(L);
+    it.start(A);
+    expect(await it.until(() => it.isBalanced, 140 * L)).toBeGreaterThan(8 * L);
+  });
+
   slowTest('still votes and wins elections after another host has crashed', async () => {
     const it = await form({ priorities: PREFERS_A });
     const repair = await mute(it);
@@ -88,6 +106,17 @@ describe('a healthy host', () => {
       await it.world.advance(3 * L);
     }
     expect(await restart(it, A, 'stop')).toBeLessThan(5 * L);
+  });
+
+  slowTest('gets its share back soon after each outage, if the hosts take turns', async () => {
+    const it = await form();
+    for (const ip of [A, B, C, A, B, C, A, B, C]) {
+      const repair = it.network.isolate(ip);
+      await it.world.advance(3 * L);
+      repair();
+      expect(await it.until(() => it.isBalanced, 140 * L)).toBeLessThan(6 * L);
+      await it.world.advance(3 * L);
+    }
   });
 
   slowTest('receives many groups in quick batches', async () => {

@@ -22,9 +22,9 @@ const TESTS = {
   jobs: /^unit\/(jobs\/.*|replicas\/successor-order|schedule\/(attempts|beside-a-poller|late-results|run-lease|stop-in-run))\.test\.ts$/,
   operations:
     /^unit\/(observe\/(dashboard-actions|page-reruns|unreadable-state)|transports\/schedules-command|wire\/time)\.test\.ts$/,
-  // The sweep of one bad member is too slow to repeat for each mutant.
+  // The sweeps of one bad member and of recurring faults are too slow to repeat for each mutant.
   balance:
-    /^unit\/(host\/(?!bad-member).*|jobs\/(failures|group-handover|successor|successor-rule))\.test\.ts$/,
+    /^unit\/(host\/(?!bad-member|recurring-faults).*|jobs\/(failures|group-handover|successor|successor-rule))\.test\.ts$/,
   auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
   bus: /^unit\/(transports\/(bus-link|bus-secret|nats-.*|pubsub|redis-.*|silences)|env\/bus-secret)\.test\.ts$/,
   schedule: /^unit\/(schedule\/(?!cost|copies).*|observe\/unreadable-state)\.test\.ts$/,
