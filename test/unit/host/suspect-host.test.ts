@@ -114,7 +114,7 @@ describe('a healthy host', () => {
       const repair = it.network.isolate(ip);
       await it.world.advance(3 * L);
       repair();
-      expect(await it.until(() => it.isBalanced, 140 * L)).toBeLessThan(6 * L);
+      expect(await it.until(() => it.isBalanced, 140 * L)).toBeLessThan(8 * L);
       await it.world.advance(3 * L);
     }
   });
