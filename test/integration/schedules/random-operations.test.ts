@@ -29,6 +29,9 @@ test.each([75_178, 75_432])(
 test('a deletion of the state may clear a lost run from the health report at once', () =>
   new Operations('nodes', 576_087_791).check());
 
+test('the runs behind a retry that hangs are overdue only after the failover allowance', () =>
+  new Operations('replicas', 1_930_867_633).check());
+
 test('a run may be interrupted if its leader is partitioned between storing the attempt and calling the job', () =>
   new LongRuns('nodes', 17_200_172).check());
 
@@ -39,6 +42,7 @@ test.each([
     /gave up on|skipped the/,
     wrong(Reports, 'fault', (right, state) => (right(state)?.state === 'failed' ? null : right(state))),
   ],
+  ['a late run is not reported', Operations, /late without a report/, wrong(Reports, 'delayed', () => {})],
   [
     'a new leader does not wait for the run lease',
     LongRuns,
@@ -48,7 +52,7 @@ test.each([
 ])('the simulations detect this seeded bug: %s', async (_, Simulation, violation, plant) => {
   const checkSeeds = async () => {
     let failure = '';
-    for (let seed = 1; seed <= 30 && !violation.test(failure); seed++)
+    for (let seed = 1; seed <= 150 && !violation.test(failure); seed++)
       failure = await new Simulation('nodes', seed).check().then(() => '', String);
     return failure;
   };
