@@ -96,7 +96,7 @@ describe('RaftCore', () => {
 
   test('explains the reason when resign() finds no eligible successor', () => {
     const node = winner(2 * L);
-    expect(thrownBy(() => node.core.resign(2 * L, 'x:1')).message).toMatch(/x:1 is not .*voter/);
+    expect(thrownBy(() => node.core.resign(2 * L, 'x:1')).message).toMatch(/"x:1" is not .*voter/);
     const alone = startNode({}, IN_USE, [A]);
     for (const at of [0, 1]) {
       alone.core.tick(at);
