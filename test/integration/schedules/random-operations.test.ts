@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { Reports } from '../../../src/schedule/reporting/reports.js';
+import { iso, Reports } from '../../../src/schedule/reporting/reports.js';
 import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.js';
 import { seedCount } from '../../support/brief.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
@@ -32,6 +32,9 @@ test('a deletion of the state may clear a lost run from the health report at onc
 test('the runs behind a retry that hangs are overdue only after the failover allowance', () =>
   new Operations('replicas', 1_930_867_633).check());
 
+test('a retry that an outage has delayed may be reported as overdue', () =>
+  new LongRuns('nodes', 574_477_756).check());
+
 test('a run may be interrupted if its leader is partitioned between storing the attempt and calling the job', () =>
   new LongRuns('nodes', 17_200_172).check());
 
@@ -43,6 +46,16 @@ test.each([
     wrong(Reports, 'fault', (right, state) => (right(state)?.state === 'failed' ? null : right(state))),
   ],
   ['a late run is not reported', Operations, /late without a report/, wrong(Reports, 'delayed', () => {})],
+  [
+    'a run is reported as overdue while it is running',
+    LongRuns,
+    /reported SCHEDULE_OVERDUE/,
+    wrong(Reports, 'observe', function (right, state) {
+      right(state);
+      if (state.run?.result === 'running')
+        this.delayed('SCHEDULE_OVERDUE', `is overdue with the run for ${iso(state.run.scheduledAtMs)}`);
+    }),
+  ],
   [
     'a new leader does not wait for the run lease',
     LongRuns,

@@ -6,7 +6,7 @@ import { recentOf } from '../../../src/schedule/state/recent.js';
 import type { Run, State } from '../../../src/schedule/state/state.js';
 import { L } from '../constants.js';
 import { fail, hang, START } from './schedule-cluster.js';
-import { type Instance, type Job, type Kind, type Problem, Service } from './service.js';
+import { FAILOVER_MS, type Instance, type Job, type Kind, type Problem, Service } from './service.js';
 
 const LONGEST_JOB_MS = 40_000;
 const OPERATIONS = [
@@ -102,7 +102,8 @@ export class LongRuns {
     this.#checkResults(this.#calls.slice(0, earlier));
     this.#checkWarnings();
     if (this.#violations.length === 0) await this.#checkExpiry();
-    expect(this.#violations, [JSON.stringify(this.#options), ...this.#timeline].join('\n')).toEqual([]);
+    const report = [this.#violations[0], JSON.stringify(this.#options), ...this.#timeline];
+    expect(this.#violations, report.join('\n')).toEqual([]);
   }
 
   /** Other instances count the run lease from the holder's last stored renewal, so its signal must abort by then. */
@@ -152,7 +153,7 @@ export class LongRuns {
     }
   }
 
-  /** Only a run that has not started may be overdue, and only a crash may interrupt one that has. */
+  /** Only an attempt that has not started may be overdue, and only a crash may interrupt one that has. */
   #isFalseAlarm({ code, message, at }: Problem): boolean {
     const dueMs = Date.parse(message.match(/\S+Z/)?.[0] ?? '');
     const starts = this.#service.starts.filter(({ scheduledAt }) => scheduledAt.getTime() === dueMs);
@@ -163,9 +164,16 @@ export class LongRuns {
       );
       return !hasUnusedClaim && !starts.some(({ instance }) => this.#crashedAt.has(instance));
     }
-    // A follower learns of a start only at its next successful read.
-    if (code === 'SCHEDULE_OVERDUE')
-      return !message.includes('cannot read its state') && starts.some((start) => start.at < at - 2 * L);
+    if (code === 'SCHEDULE_OVERDUE') {
+      // A follower learns of a start only at its next successful read.
+      const known = starts.findLast((start) => start.at < at - 2 * L);
+      if (known === undefined || message.includes('cannot read its state')) return false;
+      const isRetryLate = ({ scheduledAtMs, attempt, retryAtMs }: Run): boolean =>
+        scheduledAtMs === dueMs &&
+        attempt === known.attempt &&
+        (retryAtMs ?? Infinity) + FAILOVER_MS <= START + at;
+      return !this.#record.runs.some(isRetryLate);
+    }
     return /SLOW_JOB|JOB_NOT_|SCHEDULE_CONFLICT|INTERNAL/.test(code);
   }
 
