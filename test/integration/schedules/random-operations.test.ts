@@ -32,8 +32,10 @@ test('a deletion of the state may clear a lost run from the health report at onc
 test('the runs behind a retry that hangs are overdue only after the failover allowance', () =>
   new Operations('replicas', 1_930_867_633).check());
 
-test('a retry that an outage has delayed may be reported as overdue', () =>
-  new LongRuns('nodes', 574_477_756).check());
+test.each([574_477_756, 1_593_098_041])(
+  'a retry that an outage has delayed may be reported as overdue (seed %d)',
+  (seed) => new LongRuns('nodes', seed).check(),
+);
 
 test('a run may be interrupted if its leader is partitioned between storing the attempt and calling the job', () =>
   new LongRuns('nodes', 17_200_172).check());
