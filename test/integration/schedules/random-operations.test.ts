@@ -37,6 +37,9 @@ test.each([574_477_756, 1_593_098_041])(
   (seed) => new LongRuns('nodes', seed).check(),
 );
 
+test('a deletion of the state during a deploy may drop a run that is due', () =>
+  new Operations('replicas', 439_882_220).check());
+
 test('a run may be interrupted if its leader is partitioned between storing the attempt and calling the job', () =>
   new LongRuns('nodes', 17_200_172).check());
 
@@ -56,6 +59,14 @@ test.each([
       right(state);
       if (state.run?.result === 'running')
         this.delayed('SCHEDULE_OVERDUE', `is overdue with the run for ${iso(state.run.scheduledAtMs)}`);
+    }),
+  ],
+  [
+    'a leader does not report the runs that a deletion has lost',
+    Operations,
+    /(lost|late) without a report/,
+    wrong(Reports, 'skipped', (right, loss, reason, isFault) => {
+      if (!reason.includes('deleted')) right(loss, reason, isFault);
     }),
   ],
   [

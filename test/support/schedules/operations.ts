@@ -36,6 +36,19 @@ const GRACE_MS = 10_000;
 /** How often the health reports are read. */
 const SAMPLE_MS = 250;
 
+/** How long a follower may need to see a change in the record. */
+const READ_MS = 1_000 + SAMPLE_MS;
+
+/** One call of `deleteState`. */
+interface Deletion {
+  readonly from: number;
+  readonly until: number;
+  /** The scheduled time of the last run that had started. */
+  readonly lastRunMs: number;
+  /** Whether the state was stored again by an instance that never saw the old one. Unset until it is stored. */
+  isForgotten?: boolean;
+}
+
 interface Variant extends Pick<ScheduleOptions, 'runLeaseMs' | 'retryDelaysMs'> {
   readonly usesRecord: boolean;
 }
@@ -77,8 +90,7 @@ export class Operations {
   readonly #hung: (() => void)[] = [];
   /** A separate stream, so that the seeds of past failures keep their operations. */
   readonly #hardware: SimRandom;
-  /** When each call of `deleteState` began and ended. */
-  readonly #deletions: { readonly from: number; readonly until: number }[] = [];
+  readonly #deletions: Deletion[] = [];
   #hangsNext = false;
   #isFaulty = true;
 
@@ -181,6 +193,7 @@ export class Operations {
       (tick) =>
         !this.#completed.has(tick) &&
         !this.#abandoned.has(tick) &&
+        !this.#isForgotten(tick) &&
         !lost.some(([first, last]) => tick >= first && tick <= last),
     );
   }
@@ -196,6 +209,21 @@ export class Operations {
       this.#isWatched(tick) ||
       (first !== undefined && START + first.at < tick && this.#deletions.length === 0)
     );
+  }
+
+  /** During a deploy, `deleteState` may drop the runs that are waiting when the old instances learn of it. */
+  #isForgotten(tick: number): boolean {
+    return this.#deletions.some(
+      ({ isForgotten, lastRunMs, until }) =>
+        isForgotten && tick >= lastRunMs && tick <= START + until + READ_MS,
+    );
+  }
+
+  #watchDeletions(): void {
+    const pending = this.#deletions.filter(({ isForgotten }) => isForgotten === undefined);
+    if (pending.length === 0 || !this.#service.hasState) return;
+    const registeredAt = this.#lives.get(this.#service.leader)?.from ?? 0;
+    for (const deletion of pending) deletion.isForgotten = registeredAt > START + deletion.from;
   }
 
   #isWatched(tick: number): boolean {
@@ -282,7 +310,8 @@ export class Operations {
       return void this.#requested.push((await service.finish(control.runNow())).getTime());
     const from = service.world.now;
     await service.finish(control.deleteState()).finally(() => {
-      this.#deletions.push({ from, until: service.world.now });
+      const lastRunMs = service.starts.at(-1)?.scheduledAt.getTime() ?? 0;
+      this.#deletions.push({ from, until: service.world.now, lastRunMs });
       for (const tick of this.#requested) this.#abandoned.add(tick);
     });
   }
@@ -292,6 +321,7 @@ export class Operations {
     for (const end = world.now + ms; world.now < end; ) {
       await world.advance(Math.min(SAMPLE_MS, end - world.now));
       if (this.#service.instances.some(({ faults }) => faults.length > 0)) this.#faultyAt.push(world.now);
+      this.#watchDeletions();
     }
   }
 }

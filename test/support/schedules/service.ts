@@ -229,6 +229,12 @@ export class Service {
     return this.problems.map(({ code }) => code).filter((code) => /JOB|SCHEDULE/.test(code));
   }
 
+  /** Whether the registry or the `MemoryRecord` holds the state of the `report` schedule. */
+  get hasState(): boolean {
+    if (this.usesRecord) return this.record.value?.includes('report') === true;
+    return Boolean((this.leader?.raft as RaftNode | undefined)?.getDatum('raftbeat/schedules/report'));
+  }
+
   messages(code: string): string[] {
     return this.problems.filter((problem) => problem.code === code).map(({ message }) => message);
   }
