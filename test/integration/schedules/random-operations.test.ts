@@ -1,3 +1,4 @@
+import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
 import { iso, Reports } from '../../../src/schedule/reporting/reports.js';
 import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.js';
@@ -40,6 +41,9 @@ test.each([574_477_756, 1_593_098_041])(
 test('a deletion of the state during a deploy may drop a run that is due', () =>
   new Operations('replicas', 439_882_220).check());
 
+test('ten cancels in a row may come too late or during an outage', () =>
+  new Cancels('nodes', 439_882_605).check());
+
 test('a run may be interrupted if its leader is partitioned between storing the attempt and calling the job', () =>
   new LongRuns('nodes', 17_200_172).check());
 
@@ -68,6 +72,12 @@ test.each([
     wrong(Reports, 'skipped', (right, loss, reason, isFault) => {
       if (!reason.includes('deleted')) right(loss, reason, isFault);
     }),
+  ],
+  [
+    'a cancel is never stored',
+    Cancels,
+    /confirmed cancels/,
+    wrong(MemoryRecord, 'swap', async (right, ...args) => !args[1].includes('"canceled"') && right(...args)),
   ],
   [
     'a new leader does not wait for the run lease',

@@ -53,7 +53,8 @@ export class Cancels {
   async check(): Promise<void> {
     const service = this.#service.add(this.#options, this.#job);
     const { random, world } = service;
-    for (let step = 0; step < 10; step++) {
+    // By chance, ten cancels in a row can come too late or during an outage.
+    for (let step = 0; step < (this.#confirmed.size > 0 ? 10 : 40); step++) {
       await this.#nextCall();
       await world.advance(random.below(random.pick([10, 2_000])));
       const canceled = this.#cancelAfter(random.below(random.pick([10, 3_000])));
