@@ -78,8 +78,9 @@ function readMembers(env: Environment, canJoin: boolean): Members | undefined {
   const members = parseMembers('RAFTBEAT_MEMBERS', text).map((member) =>
     typeof member === 'string' ? withoutScheme(member) : { ...member, ip: withoutScheme(member.ip) },
   );
-  const keys = members.map(idOf).map(nodeIdKey);
-  const repeated = keys.find((key, at) => keys.indexOf(key) !== at);
+  const ids = members.map(idOf);
+  const keys = ids.map(nodeIdKey);
+  const repeated = ids.find((id, at) => keys.indexOf(nodeIdKey(id)) !== at);
   if (repeated !== undefined) throw new RaftError('BAD_OPTION', `RAFTBEAT_MEMBERS lists "${repeated}" twice`);
   if (members.length > 0 || (canJoin && text.startsWith('['))) return members;
   if (!/^\W*production\W*$/i.test(env['NODE_ENV'] ?? '')) return undefined;

@@ -5,6 +5,8 @@ import { readSettings } from '../../../src/env/settings.js';
 
 test.each([
   ['RAFTBEAT_MEMBERS lists "is" twice', { RAFTBEAT_MEMBERS: 'a:1,b:1 # a is old, b is new' }],
+  ['lists "[fd00::1]:7001" twice', { RAFTBEAT_MEMBERS: '[fd00::1]:7001,[fd00::1]:7001' }],
+  ['lists "Billing.:7001" twice', { RAFTBEAT_MEMBERS: 'billing:7001,Billing.:7001,mail:7001' }],
   [
     'set RAFTBEAT_ADDRESS to one of "a:1", "or", "b:1"',
     { RAFTBEAT_MEMBERS: 'a:1 or b:1', RAFTBEAT_ADDRESS: 'c' },
