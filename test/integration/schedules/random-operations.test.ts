@@ -33,6 +33,9 @@ test('a deletion of the state may clear a lost run from the health report at onc
 test('the runs behind a retry that hangs are overdue only after the failover allowance', () =>
   new Operations('replicas', 1_930_867_633).check());
 
+test('a missed run is not overdue while the leader keeps starting the runs before it', () =>
+  new Operations('groups', 913_165_873).check());
+
 test.each([574_477_756, 1_593_098_041])(
   'a retry that an outage has delayed may be reported as overdue (seed %d)',
   (seed) => new LongRuns('nodes', seed).check(),

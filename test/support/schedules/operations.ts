@@ -155,11 +155,11 @@ export class Operations {
       service.problems.some(
         (problem) => problem.instance === instance && /OVERDUE|NOT_RUNNING/.test(problem.code),
       );
-    // The retries of earlier runs can outlast the wait. The runs behind a retry are overdue only after the failover
-    // allowance and a read of the state, so until then, leave them to the final check.
+    // A backlog of retries and missed runs can outlast the wait. The runs behind each of its attempts are overdue only
+    // after the failover allowance and a read of the state, so until then, leave them to the final check.
     const hasBacklog = service.starts.some(
-      ({ scheduledAt, attempt, at }) =>
-        attempt > 1 && scheduledAt.getTime() <= since && at > service.world.now - FAILOVER_MS - SAMPLE_MS,
+      ({ scheduledAt, at }) =>
+        scheduledAt.getTime() <= since && at > service.world.now - FAILOVER_MS - SAMPLE_MS,
     );
     if (!hasBacklog && !service.instances.some(isReporting))
       expect(pending, 'runs that are late without a report').toEqual([]);
