@@ -27,14 +27,18 @@ export function unquote(text: string): string {
 export function parseMembers(name: string, text: string): readonly (string | Member)[] {
   // Treat a literal \n, \r or \t as a separator, because most env files do not interpret escapes.
   const list = unquote(text).replace(/\\[nrt]/g, ' ');
-  // Strip the brackets of an array. An IPv6 address such as `[::1]:7001` also starts with a bracket, but the
-  // pattern does not match it, because the address ends with a port.
-  if (!list.includes('{')) return list.replace(/^\[(.*)\],?$/s, '$1').match(/[^\s,;"'“”‘’\\]+/g) ?? [];
+  if (!list.includes('{')) return withoutArrayBrackets(list).match(/[^\s,;"'“”‘’\\]+/g) ?? [];
   const members = parseJson(list.replace(/,(?=\s*(?:[\]}]|$))/g, ''));
   const expected = 'a comma-separated list or a JSON array';
   checkOption(name, Array.isArray(members), expected, text);
   for (const [at, member] of (members as Member[]).entries()) checkMember(`${name}[${at}]`, member);
   return members as Member[];
+}
+
+/** In `[::1]:7001,[::2]`, the outer brackets belong to two IPv6 addresses, and do not enclose an array. */
+function withoutArrayBrackets(list: string): string {
+  const closesBeforeNextOpens = /^\[[^[\]]*\].*\[/s.test(list);
+  return closesBeforeNextOpens ? list : list.replace(/^\[(.*)\],?$/s, '$1');
 }
 
 export function idOf(member: string | Member): string {

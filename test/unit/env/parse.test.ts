@@ -31,6 +31,15 @@ test.each(['[::1]:1,[::1]:2', '["[::1]:1","[::1]:2"]'])(
   },
 );
 
+test.each([
+  ['[::1]:1,[::2]', ['[::1]:1', '[::2]']],
+  ['[::1], a:1,\n[::2],', ['[::1]', 'a:1', '[::2]']],
+  ['[[::1]:1, [::2]]', ['[::1]:1', '[::2]']],
+  ['[a:1, [::1]:1, [::2]:1]', ['a:1', '[::1]:1', '[::2]:1']],
+])('parseMembers() tells the brackets of an array from those of IPv6 addresses in %j', (text, members) => {
+  expect(parseMembers('LIST', text)).toEqual(members);
+});
+
 test('parseMembers() reads member objects from a JSON array', () => {
   expect(parseMembers('LIST', `'["a:1", {"ip": "w:1", "priority": 0},]'`)).toEqual([
     'a:1',

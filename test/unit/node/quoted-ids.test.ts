@@ -8,6 +8,10 @@ test.each([
   ['lists "[fd00::1]:7001" twice', { RAFTBEAT_MEMBERS: '[fd00::1]:7001,[fd00::1]:7001' }],
   ['lists "Billing.:7001" twice', { RAFTBEAT_MEMBERS: 'billing:7001,Billing.:7001,mail:7001' }],
   [
+    'expected host:port, such as billing-0:7001, got "[fd00::2]"',
+    { RAFTBEAT_MEMBERS: '[fd00::1]:7001,[fd00::2]', RAFTBEAT_ADDRESS: '[fd00::1]:7001' },
+  ],
+  [
     'set RAFTBEAT_ADDRESS to one of "a:1", "or", "b:1"',
     { RAFTBEAT_MEMBERS: 'a:1 or b:1', RAFTBEAT_ADDRESS: 'c' },
   ],
