@@ -17,6 +17,7 @@ import type { ClientOptions } from './options.js';
  */
 const FAILURES: ReadonlySet<string> = new Set([
   ...REMOTE_ERROR_CODES,
+  'BAD_OPTION',
   'TIMEOUT',
   'UNREACHABLE',
   'BAD_REPLY',
@@ -64,7 +65,10 @@ export async function sendAdminCommand(
     const reply = await withTimeout(address, clientOptions, send, MAY_TAKE_EFFECT);
     return replyFields(reply, FAILURES);
   } catch (cause) {
-    if (!(cause instanceof RaftError && isReplayRejection(cause))) throw cause;
+    if (!(cause instanceof RaftError)) throw cause;
+    // The node has rejected the id. That is a failed command, whereas `BAD_OPTION` would exit as a usage error.
+    if (cause.code === 'BAD_OPTION') throw new RaftError('BAD_TARGET', cause.message, { cause });
+    if (!isReplayRejection(cause)) throw cause;
     throw new RaftError(cause.code, cause.message + MAY_TAKE_EFFECT, { cause });
   } finally {
     client.close();

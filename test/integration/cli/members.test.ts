@@ -53,6 +53,16 @@ test.each([
   expect(leader.members.map(({ ip }) => ip)).toEqual(members);
 });
 
+test('`raftbeat members --add` prints only the advice of the node if the id is not an address', async () => {
+  const { leader } = await cluster({ secret: SECRET }, { registry: true });
+  const [ip = ''] = await freeAddresses(1);
+  expect(await raftbeat(['members', leader.ip, '--add', `http://${ip}`], WITH_SECRET)).toEqual({
+    code: 1,
+    stdout: '',
+    stderr: expect.stringMatching(`^raftbeat: members must use host:port .*; try '${ip}'`),
+  });
+});
+
 test('`raftbeat members` waits for a leader until --timeout', async () => {
   const { leader, followers } = await cluster({ secret: SECRET }, { registry: true });
   const [other, asked] = followers;
