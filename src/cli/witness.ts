@@ -1,7 +1,9 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { RaftError } from '../core/errors.js';
-import { isSameNodeId } from '../core/node-id.js';
+import type { Member } from '../core/membership.js';
+import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
+import { memberWithoutScheme, toEndpoint, withoutScheme } from '../env/address.js';
 import { idOf, parseMembers, SECRET_VARIABLES, secretVariables } from '../env/parse.js';
 import { RaftNode } from '../node/node.js';
 import { sanitize } from '../runtime/reporting/printable.js';
@@ -39,14 +41,12 @@ SIGTERM and SIGINT end the witness by that signal, without an exit code.
 Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
   run: async (args) => {
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
-    const [ip, more] = positionals;
-    if (ip === undefined || more !== undefined)
+    const [id, more] = positionals;
+    if (id === undefined || more !== undefined)
       throw usageError("witness: expected one ID (the witness's own host:port)");
     const { data, bind } = values;
-    const others = parseMembers('--members', values.members ?? '').filter(
-      (member) => !isSameNodeId(idOf(member), ip),
-    );
-    if (others.length < 2) throw usageError('--members must list at least two members besides the witness');
+    const ip = withoutScheme(id);
+    const others = readOthers(values.members ?? '', ip);
     if (data === undefined)
       throw usageError('--data is required: the witness needs a directory to persist its vote');
     const { preset } = values;
@@ -54,6 +54,7 @@ Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
       throw usageError(`--preset must be lan, wan or service, got '${preset}'`);
     const secret = readSecret(values['secret-file']);
     warnOfEmptySecrets(secret !== undefined);
+    for (const member of others) warnUnlessAddress(idOf(member));
     const http = new HttpTransport({
       ...(secret === undefined ? {} : { secret }),
       ...(bind === undefined ? {} : { bind: { host: bind } }),
@@ -80,6 +81,26 @@ Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
     return 0;
   },
 };
+
+/** Returns the members besides the witness `ip`. Like `fromEnv`, it ignores `http://` before an address. */
+function readOthers(text: string, ip: string): readonly (string | Member)[] {
+  const isOther = (member: string | Member): boolean => !isSameNodeId(idOf(member), ip);
+  const typed = parseMembers('--members', text).filter(isOther);
+  if (typed.length < 2) throw usageError('--members must list at least two members besides the witness');
+  const bare = typed.map(memberWithoutScheme).filter(isOther);
+  const distinct = new Set(bare.map(idOf).map(nodeIdKey)).size;
+  // For compatibility, a list that is valid only with its schemes keeps them, and gets a warning.
+  return distinct >= 2 && distinct === bare.length ? bare : typed;
+}
+
+function warnUnlessAddress(id: string): void {
+  try {
+    toEndpoint('--members', id);
+  } catch (error) {
+    const { message } = error as RaftError;
+    console.error(sanitize(`raftbeat: warning: ${message}; the witness cannot reach this member`));
+  }
+}
 
 /**
  * Warns about empty secret variables, which usually come from a deployment template that refers to an unset

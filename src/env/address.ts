@@ -2,6 +2,7 @@
 import { isIP, isIPv6 } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { checkOption, RaftError } from '../core/errors.js';
+import type { Member } from '../core/membership.js';
 import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
 import { type Endpoint, isLoopback, parseEndpoint } from '../transports/http/wire.js';
 import type { Environment } from './parse.js';
@@ -9,6 +10,10 @@ import type { Environment } from './parse.js';
 /** Turns `http://host:port/` into `host:port`. */
 export function withoutScheme(address: string): string {
   return address.replace(/^http:\/\/(.*?)\/?$/i, '$1');
+}
+
+export function memberWithoutScheme(member: string | Member): string | Member {
+  return typeof member === 'string' ? withoutScheme(member) : { ...member, ip: withoutScheme(member.ip) };
 }
 
 /**

@@ -9,7 +9,7 @@ import type { RaftNodeOptions } from '../node/options.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import { FileStore } from '../stores/file/file.js';
-import { findOwnAddress, withoutScheme } from './address.js';
+import { findOwnAddress, memberWithoutScheme, withoutScheme } from './address.js';
 import { dataDirectoryWarnings, memberListWarnings } from './mistakes.js';
 import type { EnvOptions } from './options.js';
 import { type Environment, idOf, parseDuration, parseMembers } from './parse.js';
@@ -75,9 +75,7 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
  */
 function readMembers(env: Environment, canJoin: boolean): Members | undefined {
   const text = readVariable(env, 'RAFTBEAT_MEMBERS') ?? '';
-  const members = parseMembers('RAFTBEAT_MEMBERS', text).map((member) =>
-    typeof member === 'string' ? withoutScheme(member) : { ...member, ip: withoutScheme(member.ip) },
-  );
+  const members = parseMembers('RAFTBEAT_MEMBERS', text).map(memberWithoutScheme);
   const ids = members.map(idOf);
   const keys = ids.map(nodeIdKey);
   const repeated = ids.find((id, at) => keys.indexOf(nodeIdKey(id)) !== at);

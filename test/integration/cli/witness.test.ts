@@ -5,9 +5,10 @@ import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
 import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Run, runExample } from '../../support/runs.js';
-import { cleanups, raftbeat, SECRET } from './kit.js';
+import { BIN, cleanups, raftbeat, SECRET } from './kit.js';
 
 /**
  * Prepares a cluster of two servers and a witness. Returns their addresses, the witness's arguments and a
@@ -21,6 +22,12 @@ async function site() {
   const args = ['witness', witness, '--members', ips.join(), '--data', join(folder, 'witness')];
   return { a, b, witness, args, folder };
 }
+
+function runWitness(args: readonly string[]): Run {
+  return new Run([BIN, 'witness', ...args], { RAFTBEAT_SECRET: SECRET });
+}
+
+const toUrl = (ip: string): string => `http://${ip}/`;
 
 test('with a witness, the cluster survives the loss of either server', async () => {
   const { a, b, witness, args, folder } = await site();
@@ -46,6 +53,48 @@ test('with a witness, the cluster survives the loss of either server', async () 
   second.signal('SIGKILL');
   await again.says(new RegExp(`${a} is now the leader`));
   expect(voter.output).not.toContain(`${witness} is the leader`);
+});
+
+test.each([
+  ['its members', (ips) => [ips[2], '--members', ips.map(toUrl).join()]],
+  ['its own id', (ips) => [toUrl(ips[2]), '--members', ips.join()]],
+  ['a JSON array', (ips) => [ips[2], '--members', JSON.stringify(ips.map((ip) => ({ ip: toUrl(ip) })))]],
+] as [string, (ips: [string, string, string]) => string[]][])(
+  'a witness ignores the scheme http:// in %s',
+  async (_, toArguments) => {
+    const { a, b, witness, folder } = await site();
+    await using voter = runWitness([...toArguments([a, b, witness]), '--data', folder]);
+    const members = [a, b, { ip: witness, priority: 0 }];
+    const servers = [a, b].map(
+      (ip) =>
+        new RaftNode({
+          ip,
+          members,
+          transport: new HttpTransport({ secret: SECRET }),
+          clock: runningClock(),
+        }),
+    );
+    cleanups.push(() => Promise.all(servers.map((server) => server.stop())));
+    await Promise.all(servers.map((server) => server.start()));
+    // A new cluster elects a leader only if every member takes part.
+    await voter.says(/ is the leader in term/);
+    expect(voter.output).not.toContain('http://');
+  },
+);
+
+test.each([
+  ['has no port', 'A,B,127.0.0.1', '127.0.0.1'],
+  ['has the scheme https://', 'A,https://B', 'https://B'],
+  ['is listed with and without a scheme', 'A,B,http://B', 'http://B'],
+  ['is the witness itself with a scheme, beside a single server', 'A,http://W', 'http://W'],
+])('a witness starts with a warning if a member %s', async (_, list, member) => {
+  const { a, b, witness, folder } = await site();
+  const fill = (text: string) => text.replace('A', a).replaceAll('B', b).replace('W', witness);
+  await using voter = runWitness([witness, '--members', fill(list), '--data', folder]);
+  await Promise.all([voter.says(/votes as a witness/), voter.says(/cannot reach this member/)]);
+  expect(voter.stderr.match(/^raftbeat: warning: --members.*/gm)).toEqual([
+    expect.stringContaining(`expected host:port, such as billing-0:7001, got "${fill(member)}"`),
+  ]);
 });
 
 test('a witness exits with an error if the cluster has a registry', async () => {
