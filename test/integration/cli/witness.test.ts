@@ -82,14 +82,16 @@ test.each([
   },
 );
 
+// A, B and W stand for the ports of the two servers and the witness.
 test.each([
-  ['has no port', 'A,B,127.0.0.1', '127.0.0.1'],
-  ['has the scheme https://', 'A,https://B', 'https://B'],
-  ['is listed with and without a scheme', 'A,B,http://B', 'http://B'],
-  ['is the witness itself with a scheme, beside a single server', 'A,http://W', 'http://W'],
+  ['has no port', '127.0.0.1:A,127.0.0.1:B,localhost', 'localhost'],
+  ['has the scheme https://', '127.0.0.1:A,https://127.0.0.1:B', 'https://127.0.0.1:B'],
+  ['is repeated with a scheme', '127.0.0.1:A,localhost:B,http://Localhost:B', 'http://Localhost:B'],
+  ['is its own id with a scheme, beside one server', '127.0.0.1:A,http://127.0.0.1:W', 'http://127.0.0.1:W'],
 ])('a witness starts with a warning if a member %s', async (_, list, member) => {
   const { a, b, witness, folder } = await site();
-  const fill = (text: string) => text.replace('A', a).replaceAll('B', b).replace('W', witness);
+  const ids: Record<string, string> = { ':A': a, ':B': b, ':W': witness };
+  const fill = (text: string) => text.replace(/:[ABW]/g, (name) => ids[name]!.replace('127.0.0.1', ''));
   await using voter = runWitness([witness, '--members', fill(list), '--data', folder]);
   await Promise.all([voter.says(/votes as a witness/), voter.says(/cannot reach this member/)]);
   expect(voter.stderr.match(/^raftbeat: warning: --members.*/gm)).toEqual([
