@@ -4,6 +4,7 @@ import { RaftError } from '../core/errors.js';
 import type { Member } from '../core/membership.js';
 import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
 import { memberWithoutScheme, toEndpoint, withoutScheme } from '../env/address.js';
+import { maskError } from '../env/merged-variables.js';
 import { idOf, parseMembers, SECRET_VARIABLES, secretVariables } from '../env/parse.js';
 import { RaftNode } from '../node/node.js';
 import { sanitize } from '../runtime/reporting/printable.js';
@@ -46,7 +47,7 @@ Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
       throw usageError("witness: expected one ID (the witness's own host:port)");
     const { data, bind } = values;
     const ip = withoutScheme(id);
-    const others = readOthers(values.members ?? '', ip);
+    const others = readOthers(values.members ?? '', id);
     if (data === undefined)
       throw usageError('--data is required: the witness needs a directory to persist its vote');
     const { preset } = values;
@@ -82,22 +83,24 @@ Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
   },
 };
 
-/** Returns the members besides the witness `ip`. Like `fromEnv`, it ignores `http://` before an address. */
-function readOthers(text: string, ip: string): readonly (string | Member)[] {
-  const isOther = (member: string | Member): boolean => !isSameNodeId(idOf(member), ip);
+/** Returns the members besides the witness `id`. Like `fromEnv`, it ignores `http://` before an address. */
+function readOthers(text: string, id: string): readonly (string | Member)[] {
+  const isOther = (member: string | Member): boolean =>
+    ![id, withoutScheme(id)].some((own) => isSameNodeId(idOf(member), own));
   const typed = parseMembers('--members', text).filter(isOther);
   if (typed.length < 2) throw usageError('--members must list at least two members besides the witness');
   const bare = typed.map(memberWithoutScheme).filter(isOther);
-  const distinct = new Set(bare.map(idOf).map(nodeIdKey)).size;
+  const keys = new Set(bare.map(idOf).map(nodeIdKey));
+  const isValid = keys.size >= 2 && keys.size === bare.length && !keys.has('');
   // For compatibility, a list that is valid only with its schemes keeps them, and gets a warning.
-  return distinct >= 2 && distinct === bare.length ? bare : typed;
+  return isValid ? bare : typed;
 }
 
 function warnUnlessAddress(id: string): void {
   try {
     toEndpoint('--members', id);
   } catch (error) {
-    const { message } = error as RaftError;
+    const { message } = maskError(error as RaftError);
     console.error(sanitize(`raftbeat: warning: ${message}; the witness cannot reach this member`));
   }
 }

@@ -86,6 +86,7 @@ test.each([
 test.each([
   ['has no port', '127.0.0.1:A,127.0.0.1:B,localhost', 'localhost'],
   ['has the scheme https://', '127.0.0.1:A,https://127.0.0.1:B', 'https://127.0.0.1:B'],
+  ['is only a scheme', '127.0.0.1:A,127.0.0.1:B,http://', 'http://'],
   ['is repeated with a scheme', '127.0.0.1:A,localhost:B,http://Localhost:B', 'http://Localhost:B'],
   ['is its own id with a scheme, beside one server', '127.0.0.1:A,http://127.0.0.1:W', 'http://127.0.0.1:W'],
 ])('a witness starts with a warning if a member %s', async (_, list, member) => {
@@ -97,6 +98,22 @@ test.each([
   expect(voter.stderr.match(/^raftbeat: warning: --members.*/gm)).toEqual([
     expect.stringContaining(`expected host:port, such as billing-0:7001, got "${fill(member)}"`),
   ]);
+});
+
+test('a witness whose id has a scheme still needs two servers', async () => {
+  const { a, witness, folder } = await site();
+  const members = [a, witness].map(toUrl).join();
+  await using voter = runWitness([toUrl(witness), '--members', members, '--data', folder]);
+  expect(await voter.ends()).toBe(2);
+  expect(voter.stderr).toContain('at least two members besides the witness');
+});
+
+test('the warning about a member hides a secret that has run into the list', async () => {
+  const { a, b, witness, folder } = await site();
+  await using voter = runWitness([witness, '--members', `${a},${b}RAFTBEAT_SECRET=hush`, '--data', folder]);
+  const [warning] = await voter.says(/^raftbeat: warning: --members.*\n/m);
+  expect(warning).toContain('RAFTBEAT_SECRET=...');
+  expect(warning).not.toContain('hush');
 });
 
 test('a witness exits with an error if the cluster has a registry', async () => {
