@@ -40,7 +40,7 @@ function ownJobs(module: RaftbeatModule): readonly Jobs[] {
  * Jobs start after every other `onApplicationBootstrap` hook. A shutdown waits for them,
  * before any other `onModuleDestroy` hook: for up to `handoverMs`, or until a run with `runLeaseMs` has ended.
  * A subclass with its own `imports` runs the jobs too, but does not guarantee this order.
- * If it also replaces `providers` and `exports`, as a test's stub does, it runs no jobs.
+ * A test's stub that replaces `providers` and `exports` must also set `imports: []`, and runs no jobs.
  *
  * @example
  * ```ts
