@@ -3,10 +3,11 @@ import { createServer, type Server } from 'node:net';
 /**
  * Test ports lie below the ephemeral range and the range of `raftbeat demo`. Each process reserves a block of
  * ports by listening on the first port of the block, so concurrent test runs cannot collide.
+ * The range begins above 10080, which `fetch` and browsers block.
  */
-const FIRST = 10_000;
+const FIRST = 10_200;
 const BLOCK = 200;
-const BLOCKS = 50;
+const BLOCKS = 49;
 
 let block: Promise<number> | null = null;
 let used = 0;
