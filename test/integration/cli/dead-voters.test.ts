@@ -2,8 +2,7 @@ import { RaftNode } from 'raftbeat';
 import { Discovery, follow } from 'raftbeat/discovery';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test, vi } from 'vitest';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { runningClock } from '../../support/patient-clock.js';
+import { PATIENCE_MS, STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { freeAddresses } from '../../support/ports.js';
 import { cleanups, raftbeat, SECRET } from './kit.js';
 
@@ -17,8 +16,8 @@ test('the command that follow() prints by default removes the dead voter', async
   const address = (id: string) => peers.find(({ ip }) => ip === id)?.address ?? '';
   const start = async (ip: string, members: readonly string[]) => {
     const transport = new HttpTransport({ address, secret: SECRET });
-    const clock = runningClock();
-    const node = new RaftNode({ ip, members, transport, clock, registry: true, leaderTimeoutMs: 2_000 });
+    // follow() compares real time with the silence of a peer, so a slower clock could suppress the warning.
+    const node = new RaftNode({ ip, members, transport, registry: true, leaderTimeoutMs: STEADY_TIMEOUT_MS });
     cleanups.push(() => node.stop());
     await node.start();
     void follow(node, discovery);
