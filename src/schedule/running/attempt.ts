@@ -8,7 +8,7 @@ import type { Registration } from '../registration.js';
 import { withOutcome, withRun } from '../state/outcomes.js';
 import { type AttemptNotes, withLateEntry } from '../state/recent.js';
 import { isCanceled, type Run, type State } from '../state/state.js';
-import type { Transition } from './planner.js';
+import type { Transition } from '../state/transition.js';
 import { restoredState } from './restore.js';
 import { attemptLimit, failedRun } from './retries.js';
 import { RunLease } from './run-lease.js';

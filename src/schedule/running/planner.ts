@@ -19,6 +19,7 @@ import {
   type State,
   withDefinition,
 } from '../state/state.js';
+import type { Transition } from '../state/transition.js';
 import { countsFromMs, restoredState } from './restore.js';
 import { attemptLimit, defaultDelayMs, failedRun, retryDelayMs } from './retries.js';
 import { replacesFromMs } from './switch.js';
@@ -28,17 +29,6 @@ const SKEW_CHECK_MS = 60_000;
 
 const NO_RESULT_CAUSES =
   '. Its process may have crashed, stalled or lost its connection, or been killed without receiving SIGTERM, as under npm start or a shell-form CMD';
-
-/**
- * A schedule state to store by compare-and-swap. The runner calls `report` and starts the attempt in `claim`
- * only after the write is known to have succeeded.
- */
-export interface Transition {
-  readonly state: State;
-  readonly report?: () => void;
-  /** The attempt that this write marks as running, and that this node then starts. */
-  readonly claim?: Run;
-}
 
 interface Claim extends Transition {
   readonly claim: Run;
@@ -125,7 +115,7 @@ export class Planner {
     const after = resumeAfter(state, calendar.id);
     if (after === null) return this.#redefine(state, now);
     const { run, requestedRunAtMs } = state;
-    if (isUnfinished(run)) return this.#resume(state, run, now);
+    if (isUnfinished(run)) return this.#end({ state }, run, now) ?? this.#retry(state, run, now);
     if (requestedRunAtMs !== undefined) {
       const write = this.#claim(
         { ...state, requestedRunAtMs: undefined },
@@ -143,7 +133,9 @@ export class Planner {
   #redefine(state: State, now: number): Transition {
     const fromMs = replacesFromMs(this.#schedule, state, now);
     const write = { state: withDefinition(state, this.#schedule.calendar.id, fromMs, now) };
-    return this.#skipOtherDefinition(write, state, now, 'the schedule has changed since', fromMs);
+    const redefined = this.#skipOtherDefinition(write, state, now, 'the schedule has changed since', fromMs);
+    // End a crashed attempt in the same write, because a write that leaves it running would renew its run lease.
+    return (state.run?.result === 'running' ? this.#end(redefined, state.run, now) : null) ?? redefined;
   }
 
   /** Extends `write` to skip the runs that are still due in `state`, if it has another definition than this node. */
@@ -182,19 +174,24 @@ export class Planner {
     return this.#skip(lost, unseen, cursorMs, reason);
   }
 
-  /** Continues a run that was interrupted or has failed. */
-  #resume(state: State, run: Run, now: number): Transition | Wait {
+  /**
+   * Extends `write` to end the unfinished `run`, or its attempt that has no result. Returns null if the run is
+   * waiting for a retry.
+   */
+  #end(write: Transition, run: Run, now: number): Transition | null {
     const { calendar, reports, seen } = this.#schedule;
+    const { state } = write;
     const success = seen.successOf(run);
-    if (success !== null) return { state: withRun(state, success, calendar) };
-    const { nextDueMs } = seen;
+    if (success !== null) return { ...write, state: withRun(state, success, calendar) };
+    const nextDueMs = seen.nextDueIn(state);
     const limit = attemptLimit(this.#schedule, run, now >= nextDueMs);
     const end = (ended: Run, what: string, causes = ''): Transition => ({
       state: withRun(state, ended, calendar),
-      report: () =>
-        isCanceled(state, run)
-          ? reports.canceled(ended, what)
-          : reports.attemptEnded(ended, limit, what + causes),
+      report: () => {
+        write.report?.();
+        if (isCanceled(state, run)) reports.canceled(ended, what);
+        else reports.attemptEnded(ended, limit, what + causes);
+      },
     });
     if (run.retryAtMs === null) {
       const interrupted = failedRun(this.#schedule, run, 'interrupted', { now, nextDueMs });
@@ -202,10 +199,14 @@ export class Planner {
     }
     // Give up if the attempt limit has been lowered since the retry was planned, or if an older release has
     // planned it despite a cancel.
-    if (run.attempt >= limit || isCanceled(state, run))
-      return end({ ...run, retryAtMs: null }, 'did not succeed');
-    const isRequested = state.requestedRunAtMs !== undefined;
-    const waitMs = this.#backoffLeftMs(run, run.retryAtMs - now, isRequested ? 0 : nextDueMs - now);
+    const isOver = run.attempt >= limit || isCanceled(state, run);
+    return isOver ? end({ ...run, retryAtMs: null }, 'did not succeed') : null;
+  }
+
+  /** Continues a run that was interrupted or has failed. */
+  #retry(state: State, run: Run, now: number): Transition | Wait {
+    const otherRunMs = state.requestedRunAtMs === undefined ? this.#schedule.seen.nextDueMs - now : 0;
+    const waitMs = this.#backoffLeftMs(run, (run.retryAtMs ?? now) - now, otherRunMs);
     if (waitMs > 0) return { untilMs: now + Math.ceil(waitMs) };
     // An operator who asks for the run that waits for a configured delay means this retry, not a further run.
     const isSameRun = this.#schedule.retryDelaysMs.length > 0 && state.requestedRunAtMs === run.scheduledAtMs;

@@ -30,9 +30,10 @@ import {
   randomId,
   type State,
 } from '../state/state.js';
+import type { Transition } from '../state/transition.js';
 import { Attempt } from './attempt.js';
 import { Hold } from './hold.js';
-import { Planner, type Transition } from './planner.js';
+import { Planner } from './planner.js';
 import { renewalIntervalMs } from './run-lease.js';
 import { TakeoverWait } from './takeover-wait.js';
 import { Sleeper } from './timers.js';

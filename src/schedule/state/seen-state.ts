@@ -71,9 +71,13 @@ export class SeenState {
    * a pause.
    */
   get nextDueMs(): number {
-    if (this.state.pausedAtMs !== undefined) return Infinity;
-    const after =
-      resumeAfter(this.state, this.#calendar.id) ?? Math.max(this.state.cursorMs, this.activeSinceMs);
+    return this.nextDueIn(this.state);
+  }
+
+  /** Returns what `nextDueMs` will be once `state` is stored. */
+  nextDueIn(state: State): number {
+    if (state.pausedAtMs !== undefined) return Infinity;
+    const after = resumeAfter(state, this.#calendar.id) ?? Math.max(state.cursorMs, this.activeSinceMs);
     return this.#calendar.next(Math.max(after, this.resetAtMs ?? 0));
   }
 

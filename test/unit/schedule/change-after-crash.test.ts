@@ -1,0 +1,63 @@
+import { describe, expect, test } from 'vitest';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { hang, iso, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { EVERY_MINUTE, elected, FAILOVER_MS, KINDS } from '../../support/schedules/service.js';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+
+forbidUnhandledRejections();
+
+describe.each(KINDS)('on %s, if an instance is killed during a leased run,', (kind) => {
+  test.each([{ cron: '0 */2 * * * *' }, { timeZone: 'Europe/Paris' }])(
+    'a leader with %o retries it after one run lease',
+    async (change) => {
+      const options = { ...EVERY_MINUTE, runLeaseMs: 20_000 };
+      const service = await elected(kind, { usesRecord: true });
+      const { leader, followers } = service;
+      service.add(options, hang, [leader]).add({ ...options, ...change }, undefined, followers);
+      await service.runTo(41);
+      service.kill(leader);
+      await service.runTo(61);
+      expect(service.ticks).toEqual([40]);
+      await service.world.advance(FAILOVER_MS);
+      expect(service.starts).toMatchObject([{ attempt: 1 }, { attempt: 2 }]);
+      expect(service.messages('SCHEDULE_INTERRUPTED')).toHaveLength(1);
+    },
+  );
+});
+
+describe('a leader that finds a crashed attempt under another expression', () => {
+  const OLD = { id: '*/20 * * * * * UTC', firstSeenAtMs: wallMs(-50), replacedAtMs: null };
+  const OWN = { id: '*/10 * * * * * UTC', firstSeenAtMs: wallMs(-100), replacedAtMs: wallMs(-50) };
+
+  /** The run for -40 s is in its third attempt, which began a handover and was then killed. */
+  function afterCrash(definitions: ScheduleRecord['state']['definitions'], options = {}) {
+    const run = storedRun(-40, { result: 'running', attempt: 3, handovers: 1, finishedAtMs: null });
+    const record = new ScheduleRecord().edit({ definitions, cursorMs: wallMs(-40), run });
+    const { cluster } = singleNode(options, undefined, record);
+    return { cluster, record };
+  }
+
+  test('retries it, and skips the runs that were due under that expression', async () => {
+    const { cluster } = afterCrash([OLD]);
+    await cluster.runTo(9);
+    expect(cluster.attempts).toMatchObject([{ scheduledAt: new Date(iso(-40)), attempt: 4 }]);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([
+      expect.stringContaining(`runs from ${iso(-20)} through ${iso(0)}; the schedule has changed`),
+    ]);
+  });
+
+  test('counts the handover as an attempt if a rollback has made the next run due', async () => {
+    const { cluster } = afterCrash([OLD, OWN], { catchUp: 10 });
+    await cluster.runTo(9);
+    expect(cluster.errorMessages).toEqual([expect.stringContaining(`gave up on the run for ${iso(-40)}`)]);
+    expect([cluster.ticks(), cluster.warned('SCHEDULE_SKIPPED')]).toEqual([[-30, -20, -10, 0], []]);
+  });
+
+  test('reports both the skipped runs and the run that has no attempt left', async () => {
+    const { cluster, record } = afterCrash([OLD], { maxAttempts: 3 });
+    await cluster.runTo(9);
+    expect([cluster.ticks(), cluster.errorCodes]).toEqual([[], ['JOB_FAILED']]);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toHaveLength(1);
+    expect(record.state.loss).toMatchObject({ cause: 'failed', lastMs: wallMs(-40) });
+  });
+});
