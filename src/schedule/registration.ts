@@ -21,6 +21,7 @@ import { AbandonedCalls } from './running/abandoned-calls.js';
 import { Pacer } from './running/pacer.js';
 import { StartupRun } from './running/startup-run.js';
 import { WallTimer } from './running/timers.js';
+import { WritesInDoubt } from './running/writes-in-doubt.js';
 import type { HistoryMode } from './state/recent.js';
 import { RecordStore } from './state/record-store.js';
 import { SeenState } from './state/seen-state.js';
@@ -58,6 +59,8 @@ export interface Shared {
   readonly silences: Map<string, Silence>;
   /** By schedule name. An entry outlives its `schedule` call, or each reload would repeat the run. */
   readonly startupRuns: Map<string, StartupRun>;
+  /** By schedule name. An entry outlives its `schedule` call unless it is empty, or a reload would strand a claim. */
+  readonly writesInDoubt: Map<string, WritesInDoubt>;
 }
 
 /** The last write of a run lease that this instance has seen, and since when on the monotonic clock. */
@@ -98,6 +101,7 @@ export interface Registration extends ResolvedSchedule {
   readonly openStore: () => StateStore;
   readonly activation: Activation;
   readonly seen: SeenState;
+  readonly inDoubt: WritesInDoubt;
   /** Null without `firstRun: 'at-startup'`. */
   readonly startupRun: StartupRun | null;
   readonly reports: Reports;
@@ -160,6 +164,7 @@ export function register(
     openStore,
     activation,
     seen: new SeenState(options.calendar, clock, failoverMs, activation),
+    inDoubt: shared.writesInDoubt.get(name) ?? new WritesInDoubt(),
     startupRun: options.runsAtStartup ? startupRunOf(shared, name, activation) : null,
     reports: new Reports(
       name,
@@ -179,6 +184,7 @@ export function register(
     },
   };
   shared.registrations.set(name, registration);
+  shared.writesInDoubt.set(name, registration.inDoubt);
   return registration;
 }
 
@@ -276,6 +282,7 @@ export function sharedOf(host: ScheduleHost): Shared {
     abandonedCalls: new AbandonedCalls(),
     silences: new Map(),
     startupRuns: new Map(),
+    writesInDoubt: new Map(),
   };
   sharedByHost.set(host, shared);
   return shared;

@@ -81,13 +81,11 @@ export class Runner implements Task, ActiveRunner {
    */
   #hasTurn = false;
   #isWriting = false;
-  /** The last write whose outcome is unknown. */
-  #inDoubt: Transition | null = null;
   /** How many calls to `#step` in a row have failed, since when, and why the last one did. */
   #failures: { count: number; readonly since: number; cause?: unknown; hasWarned?: boolean } | null = null;
   /**
    * Whether this node, after losing leadership, has stopped trying to store the result of its job attempt.
-   * The node tries to store the result again if it is re-elected.
+   * The node tries to store the result again if it is re-elected. See `#hasLateWork` for what continues.
    */
   #hasGivenUp = false;
   #isInStep = false;
@@ -209,7 +207,17 @@ export class Runner implements Task, ActiveRunner {
    * next leader does not repeat a finished run.
    */
   get #hasUnsaved(): boolean {
-    return !this.#hasGivenUp && (this.#inDoubt !== null || (this.#attempt?.unsaved ?? null) !== null);
+    const { needsRead } = this.#schedule.inDoubt;
+    return !this.#hasGivenUp && (needsRead || (this.#attempt?.unsaved ?? null) !== null);
+  }
+
+  /**
+   * Whether a write in doubt has taken effect, or a claim has yet to be given back. This work continues after the
+   * runner has given up, or the claim would count as a crash. It does not delay a handover or a stop.
+   */
+  get #hasLateWork(): boolean {
+    const { stored } = this.#schedule.inDoubt;
+    return !this.#isClosed && (stored !== null || this.#attempt?.unsaved?.result === 'pending');
   }
 
   /** Reports the runs that are waiting for the job of an earlier `schedule` call, which no longer reports them. */
@@ -266,7 +274,7 @@ export class Runner implements Task, ActiveRunner {
    *    Exit 3 would otherwise find no run to update, and drop its result.
    * 3. A write in doubt took effect, or the attempt has an update or a renewal: record it. This comes before
    *    exit 4, because a former leader must still store its result, or the next leader repeats the run.
-   * 4. A former leader has nothing left to store. The state shows that any write in doubt failed, so forget it.
+   * 4. A former leader has nothing left to store. A write in doubt can still take effect, but nothing waits for it.
    * 5. The job is still running, here or under another instance's run lease: watch it. The planner would take
    *    it for a crashed attempt, and retry it.
    * 6. Nothing is due: sleep. After a store failure, step once more first, which clears the fault.
@@ -274,12 +282,13 @@ export class Runner implements Task, ActiveRunner {
    */
   async #step(): Promise<number | null> {
     const planner = this.#currentPlanner();
-    if (planner === null && !this.#hasUnsaved && !this.#attempt?.needsRenewal) return this.#watch(false);
+    const hasWork = this.#hasUnsaved || this.#hasLateWork || this.#attempt?.needsRenewal;
+    if (planner === null && !hasWork) return this.#watch(false);
     const state = this.#state ?? (await this.#read());
     if (await this.#restoreAttempt(planner, state)) return null;
     if (await this.#recordAttempt(state)) return null;
     if (planner === null) {
-      this.#inDoubt = null;
+      this.#schedule.inDoubt.needsRead = false;
       return null;
     }
     if (this.#attempt !== null) return this.#watch(true);
@@ -321,14 +330,15 @@ export class Runner implements Task, ActiveRunner {
   }
 
   /**
-   * Records the progress of the attempt. An earlier write may have taken effect even though its reply was
-   * lost. If `state` shows that this happened, this method handles that write as a success. Otherwise it
-   * stores any unsaved update or renewal. Returns false if there was nothing to do.
+   * Records the progress of the attempt. An earlier write may have taken effect even though it failed. If
+   * this instance has seen it in the state, this method handles that write as a success. Otherwise it stores
+   * any unsaved update or renewal. Returns false if there was nothing to do.
    */
   async #recordAttempt(state: State): Promise<boolean> {
     const attempt = this.#attempt;
-    if (this.#inDoubt?.state.writeId === state.writeId) {
-      await this.#onWritten(this.#inDoubt);
+    const { stored } = this.#schedule.inDoubt;
+    if (stored !== null) {
+      await this.#onWritten(stored, state.run?.attemptId !== stored.claim?.attemptId);
       return true;
     }
     const next = attempt && (attempt.save(state) ?? attempt.renew(state));
@@ -370,13 +380,14 @@ export class Runner implements Task, ActiveRunner {
 
   #observe(state: State): void {
     this.#schedule.seen.observe(state, this.#planner?.hasSeenAll === true);
+    this.#schedule.inDoubt.observe(state);
     this.#schedule.startupRun?.observe(state);
     this.#attempt?.observe(state);
     this.#schedule.reports.observe(state);
   }
 
   async #write(next: Transition): Promise<void> {
-    const { currentHistoryMode, instance } = this.#schedule;
+    const { currentHistoryMode, instance, inDoubt, seen } = this.#schedule;
     const own = next.claim === undefined ? (this.#attempt?.notesOn(next.state.run) ?? null) : { instance };
     const state = withRecent({ ...next.state, writeId: randomId() }, currentHistoryMode(), own);
     const write = { ...next, state };
@@ -390,20 +401,23 @@ export class Runner implements Task, ActiveRunner {
       await this.#onWritten(write);
     } catch (cause) {
       this.#state = null;
-      if (!hasCode(cause, 'CONFLICT')) this.#inDoubt = write;
+      if (!hasCode(cause, 'CONFLICT')) inDoubt.add(write);
+      // The store may have announced the write before it failed, and will not announce it again.
+      inDoubt.observe(seen.state);
       throw cause;
     } finally {
       this.#isWriting = false;
     }
   }
 
-  async #onWritten({ report, claim }: Transition): Promise<void> {
+  /** @param isReplaced whether the state has lost the claim since, for example to a former leader's late success */
+  async #onWritten({ report, claim }: Transition, isReplaced: boolean = false): Promise<void> {
     report?.();
-    if (claim !== undefined) await this.#start(claim);
-    this.#inDoubt = null;
+    if (claim !== undefined) await this.#start(claim, isReplaced);
+    this.#schedule.inDoubt.clear();
   }
 
-  async #start(claim: Run): Promise<void> {
+  async #start(claim: Run, isReplaced: boolean): Promise<void> {
     const schedule = this.#schedule;
     // Wait for the pacer before starting the run. One commit can release thousands of runs at once, and
     // starting them all in one event loop turn would let the lease expire.
@@ -417,7 +431,7 @@ export class Runner implements Task, ActiveRunner {
     this.#attempt = new Attempt(claim, { schedule, hooks: this.#hooks, onChange });
     this.#hooks.onActive?.();
     this.#attempt.observe(schedule.seen.state);
-    if (leader !== null && leader.fencingToken === claim.term && !this.#attempt.isCanceled)
+    if (leader !== null && leader.fencingToken === claim.term && !this.#attempt.isCanceled && !isReplaced)
       this.#attempt.start(leader);
     else this.#attempt.giveBack();
   }
@@ -462,7 +476,7 @@ export class Runner implements Task, ActiveRunner {
     this.#updateHolds();
     const awaited = this.#awaitedResult;
     if (awaited !== null && !isQuiet) reports.resultDelaysStop(awaited, cause);
-    if (!this.#hasGivenUp) await this.#sleep({ forMs });
+    if (!this.#hasGivenUp || this.#hasLateWork) await this.#sleep({ forMs });
   }
 
   /** The result that `stop()` is waiting to store, or null if there is none. */
@@ -483,8 +497,9 @@ export class Runner implements Task, ActiveRunner {
   }
 
   #giveUp(cause: unknown): void {
-    const { reports, seen } = this.#schedule;
+    const { inDoubt, reports, seen } = this.#schedule;
     this.#hasGivenUp = true;
+    inDoubt.needsRead = false;
     this.#attempt?.announce(seen.state);
     // A claim that is in doubt, or was given back, has never called the job.
     const result = this.#attempt?.unsaved?.result ?? 'pending';
@@ -497,7 +512,7 @@ export class Runner implements Task, ActiveRunner {
    */
   #updateHolds(): void {
     const attempt = this.#attempt;
-    const isPending = this.#isWriting || this.#hasUnsaved;
+    const isPending = (this.#isWriting && !this.#hasGivenUp) || this.#hasUnsaved;
     const hasResult = (attempt?.unsaved?.result ?? 'running') !== 'running';
     this.#handoverHold.set(isPending && !attempt?.leasedRun);
     this.#stopHold.set(isPending && hasResult && attempt?.isLeased === true);

@@ -7,7 +7,7 @@ import {
   type ScheduleStatus,
 } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
-import { Replica, type SharedRecord } from 'raftbeat/replicas';
+import { type RecordCallOptions, Replica, type SharedRecord } from 'raftbeat/replicas';
 import {
   controlSchedule,
   type ScheduleContext,
@@ -31,6 +31,9 @@ export type Kind = (typeof KINDS)[number];
 export const HANDOVER_MS = L;
 /** A schedule assumes that a failover delays a run by at most this long. */
 export const FAILOVER_MS = HANDOVER_MS + 4 * L;
+
+/** A request that an outage has held arrives within this time after the outage. */
+export const DELIVERY_MS = 2_000;
 
 export type Job = (context: ScheduleContext, instance: Instance) => unknown;
 
@@ -138,22 +141,33 @@ export class Instance {
   }
 
   /**
-   * Wraps `record` in a simulated connection. A request takes a millisecond, and so does its reply by default. Both
-   * fail during an outage.
+   * Wraps `record` in a simulated connection. A request takes a millisecond, and so does its reply by default. During
+   * an outage both fail, or wait if the service `holdsRequests`.
    */
   #connect(record: SharedRecord, isDown: () => boolean, replyMs = (): number => 1): SharedRecord {
-    const travel = async (ms = 1): Promise<void> => {
-      await this.work(ms);
-      if (isDown() || this.isDisconnected) throw new Error('ECONNREFUSED');
-    };
-    const call = async <T>(apply: () => Promise<T>): Promise<T> => {
-      const result = await travel().then(apply);
-      await travel(replyMs());
+    const isCut = (): boolean => isDown() || this.isDisconnected;
+    const call = async <T>(options: RecordCallOptions, apply: (sent: RecordCallOptions) => Promise<T>) => {
+      const travel = async (ms = 1): Promise<boolean> => {
+        await this.work(ms);
+        if (!isCut()) return false;
+        if (!this.#service.holdsRequests) throw new Error('ECONNREFUSED');
+        await this.#service.holdWhile(isCut);
+        return true;
+      };
+      // A request that is waiting in a driver's queue or a TCP buffer cannot be aborted.
+      const result = await travel().then((wasHeld) =>
+        apply(wasHeld ? { signal: new AbortController().signal } : options),
+      );
+      // A process that is paused or dead must not see the reply.
+      if (await travel(replyMs())) await this.work(0);
       return result;
     };
     return {
-      read: (options) => call(() => record.read(options)),
-      swap: (expected, next, options) => call(() => record.swap(expected, next, options)),
+      read: (options) => call(options, (sent) => record.read(sent)),
+      swap: (expected, next, options) => {
+        this.#service.onSwapSent(next, this);
+        return call(options, (sent) => record.swap(expected, next, sent));
+      },
     };
   }
 }
@@ -176,10 +190,17 @@ export class Service {
   readonly starts: (ScheduleContext & { readonly instance: Instance; readonly at: number })[] = [];
   instances: Instance[] = [];
   isRecordDown = false;
+  /** Whether an outage holds requests and replies, and delivers them afterwards in any order, instead of failing them. */
+  holdsRequests = false;
+  /** Returns how long after an outage a held request or reply arrives. */
+  deliveryMs: () => number;
+  onSwapSent = (_next: string, _sender: Instance): void => {};
   readonly handoverMs: number;
   readonly leaderTimeoutMs: number;
   readonly logger: Logger | undefined;
   readonly registryLimits: Partial<RegistryLimits> | undefined;
+  /** The clock of held requests, which arrive even if their sender has died. */
+  #wire: VirtualProcess | undefined;
 
   constructor(
     kind: Kind,
@@ -208,6 +229,8 @@ export class Service {
     this.lease = lease;
     this.network = new Network(world);
     this.random = new SimRandom(seed, 'service');
+    const deliveries = new SimRandom(seed, 'deliveries');
+    this.deliveryMs = () => deliveries.below(DELIVERY_MS);
     for (const ip of [A, B, C]) this.launch(ip);
   }
 
@@ -271,6 +294,15 @@ export class Service {
   async eraseState(): Promise<void> {
     if (this.usesRecord) this.record.value = null;
     else await this.finish((this.leader.raft as RaftNode).remove('raftbeat/schedules/report'));
+  }
+
+  /** Resolves when a request or reply that an outage has held arrives. */
+  async holdWhile(isCut: () => boolean): Promise<void> {
+    this.#wire ??= this.world.host();
+    const wire = this.#wire;
+    const sleep = (ms: number) => new Promise<void>((wake) => wire.setTimer(wake, ms));
+    while (isCut()) await sleep(100);
+    await sleep(this.deliveryMs());
   }
 
   runTo(seconds: number): Promise<void> {

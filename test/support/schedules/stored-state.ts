@@ -17,7 +17,12 @@ const ESTABLISHED: State = {
  */
 export class ScheduleRecord extends MemoryRecord {
   get state(): State {
-    return JSON.parse(this.value ?? '').schedules.report;
+    return JSON.parse(this.value ?? '').schedules[this.#name];
+  }
+
+  /** A group prefixes the names of its schedules. */
+  get #name(): string {
+    return this.value?.match(/"([^"]*report)":\{/)?.[1] ?? 'report';
   }
 
   /**
@@ -30,7 +35,7 @@ export class ScheduleRecord extends MemoryRecord {
       writeId: crypto.randomUUID(),
       ...change,
     };
-    this.value = JSON.stringify({ version: 1, schedules: { report } });
+    this.value = JSON.stringify({ version: 1, schedules: { [this.#name]: report } });
     return this;
   }
 }
