@@ -2,8 +2,8 @@ import { controlSchedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { A, B, C } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate } from '../../support/promises.js';
-import { iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { fault } from '../../support/schedules/service.js';
+import { fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { elected, FAILOVER_MS, fault, KINDS } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
@@ -110,4 +110,24 @@ test("the leader's health report shows a problem while a due run waits for the p
   job.open();
   await cluster.runTo(28);
   expect([cluster.ticks(), cluster.faults()]).toEqual([[10, 20], []]);
+});
+
+describe.each(KINDS)('on %s,', (kind) => {
+  test.each([undefined, 20_000])(
+    'a run that waits behind a slow retry is reported as overdue (runLeaseMs: %s)',
+    async (runLeaseMs) => {
+      const service = await elected(kind, { usesRecord: kind !== 'nodes' || runLeaseMs !== undefined });
+      const retry = gate();
+      service.add({ runLeaseMs }, ({ attempt }) => (attempt === 1 ? fail() : retry.shut));
+      await service.runTo(20 + FAILOVER_MS / 1_000);
+      expect([service.ticks, service.messages('SCHEDULE_OVERDUE')]).toEqual([[10, 10], []]);
+      await service.runTo(27);
+      const text = `${iso(20)}; the previous run has not ended`;
+      expect(service.messages('SCHEDULE_OVERDUE')).toEqual([expect.stringContaining(text)]);
+      expect(service.leader.faults).toMatchObject(fault('retrying', text));
+      retry.open();
+      await service.runTo(27.5);
+      expect(service.ticks).toEqual([10, 10, 20]);
+    },
+  );
 });
