@@ -1,12 +1,15 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
 import { iso, Reports } from '../../../src/schedule/reporting/reports.js';
+import { Planner } from '../../../src/schedule/running/planner.js';
 import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.js';
+import { WritesInDoubt } from '../../../src/schedule/running/writes-in-doubt.js';
 import { seedCount } from '../../support/brief.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { Cancels } from '../../support/schedules/cancels.js';
 import { LongRuns } from '../../support/schedules/long-runs.js';
 import { Operations } from '../../support/schedules/operations.js';
+import { AimedOutages } from '../../support/schedules/outages.js';
 import { KINDS } from '../../support/schedules/service.js';
 import { planted, wrong } from '../../verification/seeded-bugs/wrong.js';
 
@@ -44,10 +47,16 @@ test.each([574_477_756, 1_593_098_041])(
 test('a deletion of the state during a deploy may drop a run that is due', () =>
   new Operations('replicas', 439_882_220).check());
 
+test('a claim whose reply is lost in a long outage is given back', () =>
+  new Operations('nodes', 18_000_285).check());
+
+test('a handover may time out while an outage still holds a write', () =>
+  new LongRuns('nodes', 61).check(new AimedOutages(61)));
+
 test('ten cancels in a row may come too late or during an outage', () =>
   new Cancels('nodes', 439_882_605).check());
 
-test('a run may be interrupted if its leader is partitioned between storing the attempt and calling the job', () =>
+test('no run is interrupted if its leader is partitioned between storing the attempt and calling the job', () =>
   new LongRuns('nodes', 17_200_172).check());
 
 test.each([
@@ -88,11 +97,29 @@ test.each([
     /reported SCHEDULE_INTERRUPTED/,
     wrong(TakeoverWait, 'check', () => 0),
   ],
+  [
+    'a write in doubt is forgotten once nothing waits for it',
+    LongRuns,
+    /reported SCHEDULE_INTERRUPTED/,
+    wrong(WritesInDoubt, 'observe', function (right, state) {
+      if (this.needsRead) right(state);
+    }),
+  ],
+  [
+    'storing a new expression restarts the wait for a run lease',
+    LongRuns,
+    /outlasted its run lease/,
+    wrong(Planner, 'next', async (right, state) => {
+      const next = await right(state);
+      const isRedefined = 'state' in next && next.state.definitions[0]?.id !== state.definitions[0]?.id;
+      return isRedefined ? { state: { ...next.state, run: state.run } } : next;
+    }),
+  ],
 ])('the simulations detect this seeded bug: %s', async (_, Simulation, violation, plant) => {
   const checkSeeds = async () => {
     let failure = '';
     for (let seed = 1; seed <= 150 && !violation.test(failure); seed++)
-      failure = await new Simulation('nodes', seed).check().then(() => '', String);
+      failure = await new Simulation('nodes', seed).check(new AimedOutages(seed)).then(() => '', String);
     return failure;
   };
   expect(await planted([plant], checkSeeds)).toMatch(violation);
@@ -113,4 +140,10 @@ describe.each(KINDS)('when the schedule runs on %s,', (kind) => {
     'amid crashes, handovers and outages, a cancel stops only its own run, for good (seed %d)',
     (seed) => new Cancels(kind, seed).check(),
   );
+
+  describe.each([Operations, LongRuns, Cancels])('the checks of $name', (Simulation) => {
+    test.each(SEEDS)('hold if outages begin at a due time and hold requests (seed %d)', (seed) =>
+      new Simulation(kind, seed).check(new AimedOutages(seed)),
+    );
+  });
 });

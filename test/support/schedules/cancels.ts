@@ -1,6 +1,7 @@
 import { cancelRun, type ScheduleOptions } from 'raftbeat/schedule';
 import { expect } from 'vitest';
 import { L } from '../constants.js';
+import type { AimedOutages } from './outages.js';
 import { fail, START } from './schedule-cluster.js';
 import { type Instance, type Job, type Kind, Service } from './service.js';
 
@@ -31,6 +32,7 @@ export class Cancels {
   readonly #crashed = new Set<Instance>();
   readonly #stopping = new Set<Instance>();
   readonly #violations: string[] = [];
+  #outages: AimedOutages | undefined;
   #isFaulty = true;
 
   constructor(kind: Kind, seed: number) {
@@ -50,7 +52,8 @@ export class Cancels {
     };
   }
 
-  async check(): Promise<void> {
+  async check(outages?: AimedOutages): Promise<void> {
+    this.#outages = outages;
     const service = this.#service.add(this.#options, this.#job);
     const { random, world } = service;
     // By chance, ten cancels in a row can come too late or during an outage.
@@ -163,6 +166,8 @@ export class Cancels {
 
   async #outage(): Promise<void> {
     const service = this.#service;
+    if (this.#outages?.choose(service))
+      await service.world.advance(this.#outages.untilDueMs(service, 10_000));
     const heals = service.instances.map(({ ip }) => service.network.isolate(ip));
     service.isRecordDown = true;
     await service.world.advance(service.random.below(RUN_LEASE_MS / 2));

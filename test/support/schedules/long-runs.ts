@@ -2,11 +2,19 @@ import { type RaftGroup, RaftHost } from 'raftbeat/host';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect } from 'vitest';
-import { recentOf } from '../../../src/schedule/state/recent.js';
 import type { Run, State } from '../../../src/schedule/state/state.js';
 import { L } from '../constants.js';
+import type { AimedOutages } from './outages.js';
 import { fail, hang, START } from './schedule-cluster.js';
-import { FAILOVER_MS, type Instance, type Job, type Kind, type Problem, Service } from './service.js';
+import {
+  DELIVERY_MS,
+  FAILOVER_MS,
+  type Instance,
+  type Job,
+  type Kind,
+  type Problem,
+  Service,
+} from './service.js';
 
 const LONGEST_JOB_MS = 40_000;
 const OPERATIONS = [
@@ -35,15 +43,12 @@ interface Call {
 /** A record that remembers every attempt that it has held. */
 class AuditedRecord extends MemoryRecord {
   readonly runs: Run[] = [];
-  /** The instance that claimed the latest attempt. */
-  claimant: string | undefined;
   onStored = (): void => {};
 
   override async swap(...args: Parameters<MemoryRecord['swap']>): Promise<boolean> {
     const isStored = await super.swap(...args);
     const [state] = Object.values<State>(JSON.parse(args[1]).schedules);
     if (isStored && state?.run) this.runs.push(state.run);
-    if (isStored) this.claimant = recentOf(state).at(-1)?.instance;
     if (isStored) this.onStored();
     return isStored;
   }
@@ -57,24 +62,33 @@ class AuditedRecord extends MemoryRecord {
 export class LongRuns {
   readonly #record = new AuditedRecord();
   readonly #service: Service;
-  readonly #options: Partial<ScheduleOptions> & { readonly runLeaseMs: number };
+  #options: Partial<ScheduleOptions> & { readonly runLeaseMs: number };
   readonly #calls: Call[] = [];
   readonly #controllers = new Map<Instance, AbortController>();
   readonly #crashedAt = new Map<Instance, number>();
   /** The instances whose `stop()` or `leave()` has not resolved yet. */
   readonly #departing = new Set<Instance>();
-  /** The stored attempts whose instance then crashed or lost its connection. */
-  readonly #strandedClaims: Run[] = [];
+  /** When each process crashed or stopped. */
+  readonly #exitedAt = new Map<Instance, number>();
+  /** The instance that sent each claim, by `attemptId`. */
+  readonly #claimants = new Map<string, Instance>();
+  /** When each outage that held requests ended. */
+  readonly #holdsEndedAt: number[] = [];
   readonly #timeline: string[] = [];
   readonly #violations: string[] = [];
   /** The earliest time for another outage or pause. Two in a row would amount to a longer one. */
   #recoveredAt = 0;
+  #outages: AimedOutages | undefined;
   #isFaulty = true;
   #isEndless = false;
 
   constructor(kind: Kind, seed: number) {
     this.#service = new Service(kind, { seed, usesRecord: true, record: this.#record });
     const { random } = this.#service;
+    this.#service.onSwapSent = (next, sender) => {
+      const [, attemptId] = next.match(/"attemptId":"(.+?)"/) ?? [];
+      if (attemptId !== undefined && !this.#claimants.has(attemptId)) this.#claimants.set(attemptId, sender);
+    };
     this.#options = {
       cron: random.pick(['*/20 * * * * *', '30 * * * * *']),
       runLeaseMs: random.pick([10_000, 20_000, 60_000]),
@@ -84,7 +98,9 @@ export class LongRuns {
     };
   }
 
-  async check(): Promise<void> {
+  /** With `outages`, the story also has a crash during a deploy that changes the expression. */
+  async check(outages?: AimedOutages): Promise<void> {
+    this.#outages = outages;
     const service = this.#service;
     const { random, world } = service;
     for (const instance of service.instances) this.#register(instance);
@@ -101,9 +117,28 @@ export class LongRuns {
       this.#violate(this.#departing.size > 0 ? 'stop() or leave() is stuck' : 'the schedule is stuck');
     this.#checkResults(this.#calls.slice(0, earlier));
     this.#checkWarnings();
+    if (this.#violations.length === 0 && outages) await this.#checkNewExpression();
     if (this.#violations.length === 0) await this.#checkExpiry();
     const report = [this.#violations[0], JSON.stringify(this.#options), ...this.#timeline];
     expect(this.#violations, report.join('\n')).toEqual([]);
+  }
+
+  /** A leader with another expression must end the attempt of a dead instance after one run lease. */
+  async #checkNewExpression(): Promise<void> {
+    const service = this.#service;
+    const { world } = service;
+    const earlier = this.#calls.length;
+    await world.until(() => this.#calls.length > earlier, 90_000);
+    const { instance } = this.#calls[earlier] as Call;
+    const { attemptId } = this.#record.runs.at(-1) as Run;
+    this.#options = { ...this.#options, cron: '*/15 * * * * *' };
+    this.#log(`crash ${instance.ip}, and change the expression`);
+    for (const other of service.instances) if (other !== instance) this.#register(other);
+    this.#crash(instance);
+    const hasEnded = (): boolean =>
+      this.#record.runs.some((run) => run.attemptId === attemptId && run.result === 'interrupted');
+    if (!(await world.until(hasEnded, this.#options.runLeaseMs + FAILOVER_MS)))
+      this.#violate('the wait for a dead instance outlasted its run lease');
   }
 
   /** Other instances count the run lease from the holder's last stored renewal, so its signal must abort by then. */
@@ -158,11 +193,15 @@ export class LongRuns {
     const dueMs = Date.parse(message.match(/\S+Z/)?.[0] ?? '');
     const starts = this.#service.starts.filter(({ scheduledAt }) => scheduledAt.getTime() === dueMs);
     if (code === 'SCHEDULE_INTERRUPTED') {
-      // No other instance can tell whether the job of a stored attempt was ever called.
-      const hasUnusedClaim = this.#strandedClaims.some(
-        (run) => run.scheduledAtMs === dueMs && !starts.some(({ attempt }) => attempt === run.attempt),
-      );
-      return !hasUnusedClaim && !starts.some(({ instance }) => this.#crashedAt.has(instance));
+      // Only the instance that made a claim knows that it never called the job. It gives the claim back unless it
+      // exits first, because no fault here keeps it from the record for a whole run lease.
+      const isStranded = ({ scheduledAtMs, attempt, attemptId, result }: Run): boolean =>
+        scheduledAtMs === dueMs &&
+        result === 'interrupted' &&
+        !starts.some((start) => start.attempt === attempt) &&
+        (this.#exitedAt.get(this.#claimants.get(attemptId) as Instance) ?? Infinity) <= at;
+      const hasStrandedClaim = this.#record.runs.some(isStranded);
+      return !hasStrandedClaim && !starts.some(({ instance }) => this.#crashedAt.has(instance));
     }
     if (code === 'SCHEDULE_OVERDUE') {
       // A follower learns of a start only at its next successful read.
@@ -174,12 +213,10 @@ export class LongRuns {
         (retryAtMs ?? Infinity) + FAILOVER_MS <= START + at;
       return !this.#record.runs.some(isRetryLate);
     }
+    // A handover that begins just after an outage can still be waiting for a write that the outage has held.
+    const isHeld = (endedAt: number): boolean => endedAt <= at && at <= endedAt + DELIVERY_MS;
+    if (message.includes('has not stored its state') && this.#holdsEndedAt.some(isHeld)) return false;
     return /SLOW_JOB|JOB_NOT_|SCHEDULE_CONFLICT|INTERNAL/.test(code);
-  }
-
-  #strandClaimOf({ ip }: Instance): void {
-    const run = this.#record.runs.at(-1);
-    if (run?.result === 'running' && this.#record.claimant === ip) this.#strandedClaims.push(run);
   }
 
   #isStored({ scheduledAtMs, attempt, end }: Call): boolean {
@@ -219,7 +256,9 @@ export class LongRuns {
     const operation = random.pick(OPERATIONS);
     if (['pause', 'suspend', 'outage', 'partition'].includes(operation))
       await world.advance(Math.max(0, this.#recoveredAt - world.now));
+    const claimant = ['outage', 'partition'].includes(operation) ? await this.#aimAtClaim() : undefined;
     const target =
+      claimant ??
       random.pick([this.#running?.instance, this.#running?.instance, service.leader, undefined]) ??
       (service.instances[random.below(service.instances.length)] as Instance);
     this.#log(`${operation} ${target.ip}`);
@@ -231,11 +270,7 @@ export class LongRuns {
     }
     if (operation === 'outage') return this.#disconnect([...service.instances]);
     if (operation === 'partition') return this.#disconnect([target]).then(service.network.isolate(target.ip));
-    if (operation === 'crash') {
-      this.#crashedAt.set(target, world.now);
-      this.#strandClaimOf(target);
-      return this.#replace(target);
-    }
+    if (operation === 'crash') return this.#crash(target);
     if (this.#departing.has(target)) return;
     // Either call may be rejected, for example on a follower or while another manual run is waiting.
     if (operation === 'resign') target.raft.resign().catch(() => {});
@@ -244,6 +279,16 @@ export class LongRuns {
     else if (operation === 'leave' && target.process instanceof RaftHost)
       void this.#leave(target, target.process);
     else void this.#deploy(target);
+  }
+
+  /** Waits for the next claim, and returns its sender. That is at a due time, unless a long job delays the run. */
+  async #aimAtClaim(): Promise<Instance | undefined> {
+    const service = this.#service;
+    if (!this.#outages?.choose(service)) return undefined;
+    const earlier = this.#claimants.size;
+    await service.world.until(() => this.#claimants.size > earlier, 60_000);
+    await service.world.advance(this.#outages.lagMs());
+    return [...this.#claimants.values()][earlier];
   }
 
   async #deploy(instance: Instance): Promise<void> {
@@ -263,7 +308,13 @@ export class LongRuns {
     this.#register(instance);
   }
 
+  #crash(instance: Instance): void {
+    this.#crashedAt.set(instance, this.#service.world.now);
+    this.#replace(instance);
+  }
+
   #replace(instance: Instance): void {
+    this.#exitedAt.set(instance, this.#service.world.now);
     this.#departing.delete(instance);
     this.#service.kill(instance);
     this.#register(this.#service.launch(instance.ip));
@@ -276,12 +327,10 @@ export class LongRuns {
   }
 
   async #disconnect(instances: readonly Instance[]): Promise<void> {
-    for (const instance of instances) {
-      instance.isDisconnected = true;
-      this.#strandClaimOf(instance);
-    }
+    for (const instance of instances) instance.isDisconnected = true;
     await this.#waitOutFault();
     for (const instance of instances) instance.isDisconnected = false;
+    if (this.#service.holdsRequests) this.#holdsEndedAt.push(this.#service.world.now);
   }
 
   async #waitOutFault(): Promise<void> {

@@ -4,6 +4,7 @@ import { MemoryRecord } from 'raftbeat/testing';
 import { expect } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { L } from '../constants.js';
+import type { AimedOutages } from './outages.js';
 import { fail, START } from './schedule-cluster.js';
 import { FAILOVER_MS, type Instance, type Job, type Kind, Service } from './service.js';
 
@@ -91,6 +92,7 @@ export class Operations {
   /** A separate stream, so that the seeds of past failures keep their operations. */
   readonly #hardware: SimRandom;
   readonly #deletions: Deletion[] = [];
+  #outages: AimedOutages | undefined;
   #hangsNext = false;
   #isFaulty = true;
 
@@ -112,7 +114,8 @@ export class Operations {
     };
   }
 
-  async check(): Promise<void> {
+  async check(outages?: AimedOutages): Promise<void> {
+    this.#outages = outages;
     const service = this.#service;
     const { random, world } = service;
     for (const instance of service.instances) this.#register(instance);
@@ -290,6 +293,7 @@ export class Operations {
    */
   async #outage(): Promise<void> {
     const service = this.#service;
+    if (this.#outages?.choose(service)) await this.#advance(this.#outages.untilDueMs(service, PERIOD_MS));
     const heals =
       service.kind === 'nodes' ? service.instances.map(({ ip }) => service.network.isolate(ip)) : [];
     service.isRecordDown = true;

@@ -7,7 +7,8 @@ import { Cancels } from '../../support/schedules/cancels.js';
 import { FaultyRun } from '../../support/schedules/faulty-run.js';
 import { LongRuns } from '../../support/schedules/long-runs.js';
 import { Operations } from '../../support/schedules/operations.js';
-import { KINDS, type Kind } from '../../support/schedules/service.js';
+import { AimedOutages } from '../../support/schedules/outages.js';
+import { KINDS } from '../../support/schedules/service.js';
 import { RecurringFaults } from '../../support/virtual/recurring-faults.js';
 import { optionsOf, sharesOf } from '../simulation/arguments.js';
 import { JobSimulation } from '../simulation/job-simulation.js';
@@ -21,14 +22,19 @@ serve({
   'jobs/nodes': (seed) => checkJobs(nodeCluster(3), seed),
   'jobs/groups': (seed) => checkJobs(groupCluster(3), seed),
   'faulty-run': (seed) => new FaultyRun(seed).check(),
-  ...onEachKind('operations', (kind, seed) => new Operations(kind, seed).check()),
-  ...onEachKind('long-runs', (kind, seed) => new LongRuns(kind, seed).check()),
-  ...onEachKind('cancels', (kind, seed) => new Cancels(kind, seed).check()),
+  ...onEachKind('operations', Operations),
+  ...onEachKind('long-runs', LongRuns),
+  ...onEachKind('cancels', Cancels),
   'recurring-faults': (seed) => new RecurringFaults(seed).check(),
 });
 
-function onEachKind(name: string, check: (kind: Kind, seed: number) => Promise<void>): Simulations {
-  return Object.fromEntries(KINDS.map((kind) => [`${name}/${kind}`, (seed) => check(kind, seed)]));
+function onEachKind(name: string, Story: typeof Operations | typeof LongRuns | typeof Cancels): Simulations {
+  return Object.fromEntries(
+    KINDS.flatMap((kind) => [
+      [`${name}/${kind}`, (seed: number) => new Story(kind, seed).check()],
+      [`${name}/${kind}/aimed`, (seed: number) => new Story(kind, seed).check(new AimedOutages(seed))],
+    ]),
+  );
 }
 
 function nodeFlags(seed: number): readonly string[] {
