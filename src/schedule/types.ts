@@ -24,7 +24,13 @@ export interface ScheduleOptions {
    * since 1970, so a restart does not move it.
    */
   readonly cron: string;
-  /** The IANA time zone of `cron`. It does not affect an interval. @default 'UTC' */
+  /**
+   * The IANA time zone of `cron`. It does not affect an interval.
+   *
+   * The zone's rules come from Node. After they change, the first deploy on a newer Node can repeat the latest
+   * run, with another `scheduledAt`.
+   * @default 'UTC'
+   */
   readonly timeZone?: string | undefined;
   /**
    * The shared record in which to keep the schedule's state. Required without a registry or `startJobs`, as with

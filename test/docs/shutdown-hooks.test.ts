@@ -7,7 +7,7 @@ type Hook = (done?: () => void) => Promise<void> | undefined;
 
 /** Returns the function in the framework's row of the table, with `raft` in its scope. */
 function hookOf(framework: string, raft?: { stop(): Promise<void> }): Hook {
-  const row = new RegExp(`^\\| ${framework} \\| \`(?:\\w+: |app\\.terminating)(.+?)\``, 'm');
+  const row = new RegExp(`^\\| ${framework} \\| \`(?:\\w+: |let raft.*; app\\.terminating)(.+?)\``, 'm');
   const [, code] = row.exec(readDocument('src/docs/frameworks.md').text)!;
   return new Function('raft', `return ${code}`)(raft);
 }
