@@ -2,7 +2,9 @@ import type { RaftNode } from 'raftbeat';
 import type { SharedRecord } from 'raftbeat/replicas';
 import { cancelRun } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { L } from '../../support/constants.js';
+import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
+import { sharedOf } from '../../../src/schedule/registration.js';
+import { A, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { fail, iso } from '../../support/schedules/schedule-cluster.js';
 import {
@@ -14,7 +16,7 @@ import {
   type Kind,
   type Service,
 } from '../../support/schedules/service.js';
-import { ScheduleRecord, storedRun } from '../../support/schedules/stored-state.js';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
@@ -64,7 +66,7 @@ describe.each(KINDS)('on %s,', (kind) => {
   test('a former leader gives back a claim that arrives after it has read the old state', async () => {
     const { service, record, claimant } = await atDueTime(kind);
     const swaps = keepSwaps(record);
-    await service.finish(claimant.raft.resign());
+    await service.finish<unknown>(claimant.raft.resign());
     await service.runTo(45);
     swaps.restore();
     expect(await swaps.kept[0]?.()).toBe(true);
@@ -162,7 +164,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     const swaps = keepSwaps(record);
     const claimant = service.leader;
     await service.add({ ...OPTIONS, catchUp }).runTo(171);
-    await service.finish(claimant.raft.resign());
+    await service.finish<unknown>(claimant.raft.resign());
     await service.runTo(175);
     swaps.restore();
     expect([await swaps.kept[0]?.(), service.messages('SCHEDULE_SKIPPED')]).toEqual([true, []]);
@@ -206,7 +208,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       await service.world.advance(1);
       claimant.replyMs = () => 1;
       const swap = vi.spyOn(record, 'swap').mockImplementation(fail);
-      await service.finish(claimant.raft.resign());
+      await service.finish<unknown>(claimant.raft.resign());
       await service.runTo(60);
       return { service, claimant, swap };
     }
@@ -236,7 +238,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     const { service, record, claimant } = await atDueTime(kind);
     keepSwaps(record);
     if (isUnreadable) vi.spyOn(record, 'read').mockImplementation(fail);
-    await service.finish(claimant.raft.resign());
+    await service.finish<unknown>(claimant.raft.resign());
     await service.runTo(50);
     await service.finish(claimant.process.stop());
     expect(service.world.now - 50_000).toBeLessThan(HANDOVER_MS / 4);
@@ -257,4 +259,46 @@ test('in the registry, a claim that is committed after a later one has failed st
   await service.finish(node.publish(...(first as Parameters<RaftNode['publish']>)));
   await service.runTo(45);
   expectOneStart(service);
+});
+
+test('in the registry, a claim that is announced before its write fails is given back after an outage', async () => {
+  const service = await elected('nodes');
+  const claimant = service.leader;
+  const node = claimant.raft as RaftNode;
+  await service.add({ ...EVERY_MINUTE, maxAttempts: 1 }, undefined, [claimant]).runTo(39);
+  const read = vi.spyOn(node, 'readDatum').mockImplementation(fail);
+  vi.spyOn(node, 'publish').mockImplementationOnce((...args) => node.publish(...args).then(fail));
+  await service.runTo(41);
+  await service.finish(node.resign());
+  await service.runTo(50);
+  read.mockRestore();
+  await service.runTo(56);
+  await service.add({ ...EVERY_MINUTE, maxAttempts: 1 }, undefined, [service.leader]).runTo(57);
+  expectOneStart(service);
+});
+
+describe('to limit its memory, an instance', () => {
+  test.each([
+    [49, [10]],
+    [50, []],
+    [51, [10]],
+  ])('keeps only the first and last 50 writes in doubt (write %d of 101)', async (at, ticks) => {
+    const { cluster, record } = singleNode({ cron: '30 13 22 * * *', maxAttempts: 1 });
+    await cluster.runTo(9);
+    const swaps = keepSwaps(record);
+    await cluster.until(() => swaps.kept.length === 101, 600_000);
+    swaps.restore();
+    await swaps.kept[at]?.();
+    await cluster.advance(6_000);
+    expect(cluster.ticks()).toEqual(ticks);
+  });
+
+  test('forgets the name of an ended schedule that has no write in doubt', async () => {
+    const removal = new AbortController();
+    const { cluster, done } = singleNode({ signal: removal.signal });
+    await cluster.runTo(11);
+    removal.abort();
+    await cluster.finish(done);
+    expect(sharedOf(SCHEDULING.of(cluster.node(A)).host).writesInDoubt.size).toBe(0);
+  });
 });
