@@ -20,6 +20,15 @@ const SEEDS = Array.from(
   (_, at) => 1 + at,
 );
 
+/** Stores a new expression before it ends a crashed attempt, which doubles the wait for a run lease. */
+const SEPARATE_WRITES = wrong(Planner, 'next', async (right, state) => {
+  const next = await right(state);
+  if (!('state' in next) || next.state.run === null) return next;
+  if (next.state.definitions[0]?.id === state.definitions[0]?.id) return next;
+  const redefined = (await right({ ...state, run: null })) as typeof next;
+  return { ...redefined, state: { ...redefined.state, run: state.run } };
+});
+
 test.each([371, 389, 742])(
   'if the schedule state is deleted, every lost run is still reported (seed %d)',
   (seed) => new Operations('nodes', seed, undefined, { usesRecord: false }).check(),
@@ -30,14 +39,18 @@ test.each([75_178, 75_432])(
   (seed) => new Operations('nodes', seed).check(),
 );
 
+test('if the state is deleted during a long wait for a run lease, every lost run is still reported', () =>
+  planted([SEPARATE_WRITES], () => new Operations('nodes', 75_178).check()));
+
 test('a deletion of the state may clear a lost run from the health report at once', () =>
   new Operations('nodes', 576_087_791).check());
 
+// These two seeds test the check of late runs. They have a backlog only if the wait for a run lease is doubled.
 test('the runs behind a retry that hangs are overdue only after the failover allowance', () =>
-  new Operations('replicas', 1_930_867_633).check());
+  planted([SEPARATE_WRITES], () => new Operations('replicas', 1_930_867_633).check()));
 
 test('a missed run is not overdue while the leader keeps starting the runs before it', () =>
-  new Operations('groups', 913_165_873).check());
+  planted([SEPARATE_WRITES], () => new Operations('groups', 913_165_873).check()));
 
 test.each([574_477_756, 1_593_098_041])(
   'a retry that an outage has delayed may be reported as overdue (seed %d)',
@@ -109,11 +122,7 @@ test.each([
     'storing a new expression restarts the wait for a run lease',
     LongRuns,
     /outlasted its run lease/,
-    wrong(Planner, 'next', async (right, state) => {
-      const next = await right(state);
-      const isRedefined = 'state' in next && next.state.definitions[0]?.id !== state.definitions[0]?.id;
-      return isRedefined ? { state: { ...next.state, run: state.run } } : next;
-    }),
+    SEPARATE_WRITES,
   ],
 ])('the simulations detect this seeded bug: %s', async (_, Simulation, violation, plant) => {
   const checkSeeds = async () => {
