@@ -213,7 +213,7 @@ export class Runner implements Task, ActiveRunner {
 
   /**
    * Whether a write in doubt has taken effect, or a claim has yet to be given back. This work continues after the
-   * runner has given up, or the claim would count as a crash. It does not delay a handover or a stop.
+   * runner has given up, or the claim would count as a crash. It ends when the schedule does.
    */
   get #hasLateWork(): boolean {
     const { stored } = this.#schedule.inDoubt;
@@ -512,7 +512,7 @@ export class Runner implements Task, ActiveRunner {
    */
   #updateHolds(): void {
     const attempt = this.#attempt;
-    const isPending = (this.#isWriting && !this.#hasGivenUp) || this.#hasUnsaved;
+    const isPending = this.#isWriting || this.#hasUnsaved;
     const hasResult = (attempt?.unsaved?.result ?? 'running') !== 'running';
     this.#handoverHold.set(isPending && !attempt?.leasedRun);
     this.#stopHold.set(isPending && hasResult && attempt?.isLeased === true);

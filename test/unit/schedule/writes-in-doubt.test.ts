@@ -200,6 +200,19 @@ describe.each(KINDS)('on %s,', (kind) => {
     expectOneStart(service);
   });
 
+  test('after a reload, a shutdown does not wait for a claim that the instance had given up on', async () => {
+    const reload = new AbortController();
+    const { service, claimant } = await atDueTime(kind, reload.signal);
+    partition(service, claimant);
+    await service.runTo(50);
+    reload.abort();
+    await service.runTo(51);
+    const done = claimant.add(OPTIONS);
+    await service.runTo(51.1);
+    await service.finish(Promise.all([claimant.process.stop(), done]));
+    expect(service.world.now - 51_100).toBeLessThan(HANDOVER_MS / 4);
+  });
+
   describe('if an outage keeps a former leader from giving its claim back,', () => {
     /** The claim is stored, and its reply arrives after the failover. From then on, the record only reads. */
     async function unableToGiveBack() {
@@ -242,7 +255,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     await service.runTo(50);
     await service.finish(claimant.process.stop());
     expect(service.world.now - 50_000).toBeLessThan(HANDOVER_MS / 4);
-    await service.runTo(51);
+    await service.world.advance(10);
     expect(claimant.clock.timers).toBe(0);
   });
 });
