@@ -59,8 +59,6 @@ export interface Shared {
   readonly silences: Map<string, Silence>;
   /** By schedule name. An entry outlives its `schedule` call, or each reload would repeat the run. */
   readonly startupRuns: Map<string, StartupRun>;
-  /** By schedule name. An entry outlives its `schedule` call unless it is empty, or a reload would strand a claim. */
-  readonly writesInDoubt: Map<string, WritesInDoubt>;
 }
 
 /** The last write of a run lease that this instance has seen, and since when on the monotonic clock. */
@@ -101,6 +99,7 @@ export interface Registration extends ResolvedSchedule {
   readonly openStore: () => StateStore;
   readonly activation: Activation;
   readonly seen: SeenState;
+  /** Shared with the `schedule` call that this one replaces, or a reload would strand a claim. */
   readonly inDoubt: WritesInDoubt;
   /** Null without `firstRun: 'at-startup'`. */
   readonly startupRun: StartupRun | null;
@@ -164,7 +163,7 @@ export function register(
     openStore,
     activation,
     seen: new SeenState(options.calendar, clock, failoverMs, activation),
-    inDoubt: shared.writesInDoubt.get(name) ?? new WritesInDoubt(),
+    inDoubt: previous?.inDoubt ?? new WritesInDoubt(),
     startupRun: options.runsAtStartup ? startupRunOf(shared, name, activation) : null,
     reports: new Reports(
       name,
@@ -184,7 +183,6 @@ export function register(
     },
   };
   shared.registrations.set(name, registration);
-  shared.writesInDoubt.set(name, registration.inDoubt);
   return registration;
 }
 
@@ -282,7 +280,6 @@ export function sharedOf(host: ScheduleHost): Shared {
     abandonedCalls: new AbandonedCalls(),
     silences: new Map(),
     startupRuns: new Map(),
-    writesInDoubt: new Map(),
   };
   sharedByHost.set(host, shared);
   return shared;

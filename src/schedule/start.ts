@@ -56,7 +56,6 @@ async function run(
     if (shared.registrations.get(name) === registration) {
       shared.registrations.delete(name);
       host.schedules.delete(name);
-      if (registration.inDoubt.isEmpty) shared.writesInDoubt.delete(name);
     }
   }
 }

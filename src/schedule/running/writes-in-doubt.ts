@@ -15,10 +15,6 @@ export class WritesInDoubt {
   stored: Transition | null = null;
   #writes: Transition[] = [];
 
-  get isEmpty(): boolean {
-    return this.#writes.length === 0;
-  }
-
   add(write: Transition): void {
     this.needsRead = true;
     // Keep both ends: a queue delivers the oldest writes first, and a server's timeout leaves only the newest.

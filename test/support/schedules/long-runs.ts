@@ -68,8 +68,8 @@ export class LongRuns {
   readonly #crashedAt = new Map<Instance, number>();
   /** The instances whose `stop()` or `leave()` has not resolved yet. */
   readonly #departing = new Set<Instance>();
-  /** When each process crashed or stopped. */
-  readonly #exitedAt = new Map<Instance, number>();
+  /** When the instance of each claim crashed, stopped or left its group, by `attemptId`. */
+  readonly #strandedAt = new Map<string, number>();
   /** The instance that sent each claim, by `attemptId`. */
   readonly #claimants = new Map<string, Instance>();
   /** When each outage that held requests ended. */
@@ -194,12 +194,12 @@ export class LongRuns {
     const starts = this.#service.starts.filter(({ scheduledAt }) => scheduledAt.getTime() === dueMs);
     if (code === 'SCHEDULE_INTERRUPTED') {
       // Only the instance that made a claim knows that it never called the job. It gives the claim back unless it
-      // exits first, because no fault here keeps it from the record for a whole run lease.
+      // crashes or stops first, because no fault here keeps it from the record for a whole run lease.
       const isStranded = ({ scheduledAtMs, attempt, attemptId, result }: Run): boolean =>
         scheduledAtMs === dueMs &&
         result === 'interrupted' &&
         !starts.some((start) => start.attempt === attempt) &&
-        (this.#exitedAt.get(this.#claimants.get(attemptId) as Instance) ?? Infinity) <= at;
+        (this.#strandedAt.get(attemptId) ?? Infinity) <= at;
       const hasStrandedClaim = this.#record.runs.some(isStranded);
       return !hasStrandedClaim && !starts.some(({ instance }) => this.#crashedAt.has(instance));
     }
@@ -217,6 +217,12 @@ export class LongRuns {
     const isHeld = (endedAt: number): boolean => endedAt <= at && at <= endedAt + DELIVERY_MS;
     if (message.includes('has not stored its state') && this.#holdsEndedAt.some(isHeld)) return false;
     return /SLOW_JOB|JOB_NOT_|SCHEDULE_CONFLICT|INTERNAL/.test(code);
+  }
+
+  #strandClaimsOf(instance: Instance): void {
+    for (const [attemptId, claimant] of this.#claimants)
+      if (claimant === instance && !this.#strandedAt.has(attemptId))
+        this.#strandedAt.set(attemptId, this.#service.world.now);
   }
 
   #isStored({ scheduledAtMs, attempt, end }: Call): boolean {
@@ -302,6 +308,7 @@ export class LongRuns {
     this.#departing.add(instance);
     await (instance.raft as RaftGroup).leave();
     this.#log(`${instance.ip} has left`);
+    this.#strandClaimsOf(instance);
     await instance.work(L);
     this.#departing.delete(instance);
     instance.raft = host.group('jobs');
@@ -314,7 +321,7 @@ export class LongRuns {
   }
 
   #replace(instance: Instance): void {
-    this.#exitedAt.set(instance, this.#service.world.now);
+    this.#strandClaimsOf(instance);
     this.#departing.delete(instance);
     this.#service.kill(instance);
     this.#register(this.#service.launch(instance.ip));

@@ -2,9 +2,7 @@ import type { RaftNode } from 'raftbeat';
 import type { SharedRecord } from 'raftbeat/replicas';
 import { cancelRun } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
-import { sharedOf } from '../../../src/schedule/registration.js';
-import { A, L } from '../../support/constants.js';
+import { L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { fail, iso } from '../../support/schedules/schedule-cluster.js';
 import {
@@ -193,7 +191,6 @@ describe.each(KINDS)('on %s,', (kind) => {
     const heal = partition(service, claimant);
     await service.runTo(50);
     reload.abort();
-    await service.runTo(51);
     await service.add(OPTIONS, undefined, [claimant]).runTo(52);
     heal();
     await service.runTo(56);
@@ -206,11 +203,10 @@ describe.each(KINDS)('on %s,', (kind) => {
     partition(service, claimant);
     await service.runTo(50);
     reload.abort();
-    await service.runTo(51);
     const done = claimant.add(OPTIONS);
-    await service.runTo(51.1);
+    await service.runTo(50.2);
     await service.finish(Promise.all([claimant.process.stop(), done]));
-    expect(service.world.now - 51_100).toBeLessThan(HANDOVER_MS / 4);
+    expect(service.world.now - 50_200).toBeLessThan(HANDOVER_MS / 4);
   });
 
   describe('if an outage keeps a former leader from giving its claim back,', () => {
@@ -304,14 +300,5 @@ describe('to limit its memory, an instance', () => {
     await swaps.kept[at]?.();
     await cluster.advance(6_000);
     expect(cluster.ticks()).toEqual(ticks);
-  });
-
-  test('forgets the name of an ended schedule that has no write in doubt', async () => {
-    const removal = new AbortController();
-    const { cluster, done } = singleNode({ signal: removal.signal });
-    await cluster.runTo(11);
-    removal.abort();
-    await cluster.finish(done);
-    expect(sharedOf(SCHEDULING.of(cluster.node(A)).host).writesInDoubt.size).toBe(0);
   });
 });
