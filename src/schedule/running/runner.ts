@@ -270,6 +270,7 @@ export class Runner implements Task, ActiveRunner {
    * sleep until. The first of these exits that applies ends the step:
    *
    * 1. A follower with nothing to store or renew only watches. This comes before the read, to save a query.
+   *    If it has only late work, it watches and then goes on, because that work can fail for a whole outage.
    * 2. The state was deleted under an attempt of this leader, or one with a run lease: store the attempt again.
    *    Exit 3 would otherwise find no run to update, and drop its result.
    * 3. A write in doubt took effect, or the attempt has an update or a renewal: record it. This comes before
@@ -282,8 +283,10 @@ export class Runner implements Task, ActiveRunner {
    */
   async #step(): Promise<number | null> {
     const planner = this.#currentPlanner();
-    const hasWork = this.#hasUnsaved || this.#hasLateWork || this.#attempt?.needsRenewal;
-    if (planner === null && !hasWork) return this.#watch(false);
+    if (planner === null && !this.#hasUnsaved && !this.#attempt?.needsRenewal) {
+      const untilMs = await this.#watch(false);
+      if (!this.#hasLateWork) return untilMs;
+    }
     const state = this.#state ?? (await this.#read());
     if (await this.#restoreAttempt(planner, state)) return null;
     if (await this.#recordAttempt(state)) return null;
@@ -496,14 +499,16 @@ export class Runner implements Task, ActiveRunner {
     return this.#hooks.isRunning() ? Infinity : runLeaseMs;
   }
 
+  /** Reports a result only once, although each failure of late work calls this method again. */
   #giveUp(cause: unknown): void {
     const { inDoubt, reports, seen } = this.#schedule;
+    const isRepeat = this.#hasGivenUp;
     this.#hasGivenUp = true;
     inDoubt.needsRead = false;
     this.#attempt?.announce(seen.state);
     // A claim that is in doubt, or was given back, has never called the job.
     const result = this.#attempt?.unsaved?.result ?? 'pending';
-    if (result !== 'pending') reports.outcomeNotRecorded(cause);
+    if (result !== 'pending' && !isRepeat) reports.outcomeNotRecorded(cause);
   }
 
   /**

@@ -52,6 +52,8 @@ export class Instance {
   raft: ScheduleTarget;
   /** While true, this instance can reach neither the schedules' record nor a replica's lease. */
   isDisconnected = false;
+  /** While true, this instance's requests reach those records, but their replies do not come back. */
+  losesReplies = false;
   /** The answer of a replica's `mayLead`, if the service has `usesMayLead`. */
   mayLead = true;
   /** Returns how long the next reply from the schedules' record takes. */
@@ -145,9 +147,10 @@ export class Instance {
    * an outage both fail, or wait if the service `holdsRequests`.
    */
   #connect(record: SharedRecord, isDown: () => boolean, replyMs = (): number => 1): SharedRecord {
-    const isCut = (): boolean => isDown() || this.isDisconnected;
+    const cutsRequests = (): boolean => isDown() || this.isDisconnected;
+    const cutsReplies = (): boolean => cutsRequests() || this.losesReplies;
     const call = async <T>(options: RecordCallOptions, apply: (sent: RecordCallOptions) => Promise<T>) => {
-      const travel = async (ms = 1): Promise<boolean> => {
+      const travel = async (ms: number, isCut: () => boolean): Promise<boolean> => {
         await this.work(ms);
         if (!isCut()) return false;
         if (!this.#service.holdsRequests) throw new Error('ECONNREFUSED');
@@ -155,11 +158,11 @@ export class Instance {
         return true;
       };
       // A request that is waiting in a driver's queue or a TCP buffer cannot be aborted.
-      const result = await travel().then((wasHeld) =>
+      const result = await travel(1, cutsRequests).then((wasHeld) =>
         apply(wasHeld ? { signal: new AbortController().signal } : options),
       );
       // A process that is paused or dead must not see the reply.
-      if (await travel(replyMs())) await this.work(0);
+      if (await travel(replyMs(), cutsReplies)) await this.work(0);
       return result;
     };
     return {
@@ -285,6 +288,19 @@ export class Service {
     this.network.detach(instance.ip);
     this.instances = this.instances.filter((other) => other !== instance);
     this.world.hosts.splice(this.world.hosts.indexOf(instance.clock), 1);
+  }
+
+  /**
+   * Drops the replies to the requests of `instance`, which still receives those of its peers. Returns a function that
+   * ends the fault.
+   */
+  dropRepliesTo(instance: Instance): () => void {
+    const heal = this.network.treat((from) => (from === instance.ip ? { does: 'loseReply' } : null));
+    instance.losesReplies = true;
+    return () => {
+      instance.losesReplies = false;
+      heal();
+    };
   }
 
   /**
