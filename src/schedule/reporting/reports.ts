@@ -22,6 +22,9 @@ const SLOW_RESULT_MS = 1_000;
 const CRASH_ADVICE =
   '. If the process is stopping after an uncaught error, it must call stop({ crashed: true }), or the crash counts as a deploy';
 
+const CHECK_ADVICE =
+  ". Check the job's work before you repeat the run, because an interrupted attempt may have finished it";
+
 const ENDINGS: Partial<Record<(Run | ScheduleAttempt)['result'], string>> = {
   failed: 'failed',
   timedOut: 'timed out',
@@ -99,9 +102,11 @@ export class Reports {
       return this.#fault('failed', this.#localLoss.text + this.#why(state, this.#localLoss.scheduledAtMs));
     if (loss !== undefined) {
       const runs = `the ${runsOf(loss)}; use runNow(), the dashboard or the CLI to make up for a run`;
-      const text =
-        loss.cause === 'failed' ? `gave up on ${runs}${this.#why(state, loss.lastMs)}` : `skipped ${runs}`;
-      return this.#fault('failed', text);
+      if (loss.cause !== 'failed') return this.#fault('failed', `skipped ${runs}`);
+      const isInterrupted = (it: Run | ScheduleAttempt | null): boolean =>
+        it?.result === 'interrupted' && it.scheduledAtMs >= loss.firstMs && it.scheduledAtMs <= loss.lastMs;
+      const advice = [run, ...recentOf(state)].some(isInterrupted) ? CHECK_ADVICE : '';
+      return this.#fault('failed', `gave up on ${runs}${advice}${this.#why(state, loss.lastMs)}`);
     }
     if (run === null || run.retryAtMs === null || run.result === 'pending') return null;
     const text = `will retry the run for ${iso(run.scheduledAtMs)} at ${iso(run.retryAtMs)}`;
@@ -248,7 +253,8 @@ export class Reports {
       this.#noteLoss(scheduledAtMs);
     }
     this.#announcedRetry = retryAtMs === null ? null : run;
-    this.#emitFailure(run, message, cause);
+    const advice = retryAtMs === null && result === 'interrupted' ? CHECK_ADVICE : '';
+    this.#emitFailure(run, message + advice, cause);
   }
 
   renewalFailed(run: Run, cause: unknown): void {
