@@ -25,6 +25,28 @@ describe.each(KINDS)('on %s, if an instance is killed during a leased run,', (ki
   );
 });
 
+test.each(KINDS)(
+  'on %s, a new expression reports its skipped runs if a restore shows a finished run as running',
+  async (kind) => {
+    const service = await elected(kind, { usesRecord: true });
+    const { leader, followers, record } = service;
+    const removal = new AbortController();
+    await service.add({ signal: removal.signal }, () => leader.work(1_000), [leader]).runTo(10.5);
+    const backup = record.value;
+    await service.runTo(12);
+    removal.abort();
+    await service.runTo(35);
+    await service.add({ cron: '0 0 * * *' }, undefined, followers).runTo(37);
+    record.value = backup;
+    await service.finish<unknown>(leader.raft.resign());
+    await service.runTo(45);
+    expect([service.ticks, service.leader.status.lastRun?.result]).toEqual([[10], 'succeeded']);
+    expect(service.messages('SCHEDULE_SKIPPED')).toEqual([
+      expect.stringContaining(`runs from ${iso(20)} through ${iso(30)}; the schedule has changed`),
+    ]);
+  },
+);
+
 describe('a leader that finds a crashed attempt under another expression', () => {
   const OLD = { id: '*/20 * * * * * UTC', firstSeenAtMs: wallMs(-50), replacedAtMs: null };
   const OWN = { id: '*/10 * * * * * UTC', firstSeenAtMs: wallMs(-100), replacedAtMs: wallMs(-50) };

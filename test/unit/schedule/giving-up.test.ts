@@ -107,6 +107,14 @@ describe.each(SETUPS)('on $kind with usesRecord: $usesRecord, a former leader', 
     await service.finish(former.process.stop());
     expect(service.world.now - 65_000).toBeLessThan(HANDOVER_MS / 4);
   });
+
+  // A record is polled until the job ends.
+  test.runIf(!usesRecord)('stops trying to read at stop(), even if its job still hangs', async () => {
+    const { service, former } = await withoutReplies({ timeoutMs: 500 }, hang);
+    await service.finish(former.process.stop());
+    await service.world.advance(10);
+    expect(former.clock.timers).toBe(0);
+  });
 });
 
 describe.each(KINDS)('on %s, if the record only reads, a former leader', (kind) => {

@@ -173,6 +173,40 @@ describe.each(KINDS)('on %s,', (kind) => {
     expect(service.ticks).toEqual(ticks);
   });
 
+  test('a skip in doubt that is seen, but replaced before the next read, is still reported', async () => {
+    const record = new ScheduleRecord();
+    const service = await elected(kind, { usesRecord: true, record });
+    const removal = new AbortController();
+    await service.add({ ...OPTIONS, signal: removal.signal }).runTo(10);
+    removal.abort();
+    await service.runTo(170);
+    const swaps = keepSwaps(record);
+    const { leader } = service;
+    await service.add({ ...OPTIONS, catchUp: 'none' }).runTo(173.5);
+    await swaps.kept[0]?.();
+    await service.world.until(() => leader.status.lostRuns != null, L);
+    expect(service.messages('SCHEDULE_SKIPPED')).toEqual([]);
+    swaps.restore();
+    record.edit();
+    await service.runTo(185);
+    expect(service.messages('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(`runs from ${iso(40)}`)]);
+  });
+
+  test('a claim that the next leader has given up is not given back', async () => {
+    const { service, record, claimant } = await atDueTime(kind);
+    await service.world.advance(1);
+    const heal = partition(service, claimant);
+    await service.runTo(45);
+    await service.finish(service.leader.control.pause());
+    await service.runTo(120);
+    expect(service.messages('JOB_FAILED')).toEqual([
+      expect.stringContaining(`gave up on the run for ${iso(40)}`),
+    ]);
+    heal();
+    await service.runTo(130);
+    expect([service.ticks, record.state.run?.result]).toEqual([[], 'interrupted']);
+  });
+
   test('a claim that is canceled before its leader sees it never calls the job', async () => {
     const { service, claimant } = await atDueTime(kind);
     await service.world.advance(1);
