@@ -192,16 +192,19 @@ export class LongRuns {
   #isFalseAlarm({ code, message, at }: Problem): boolean {
     const dueMs = Date.parse(message.match(/\S+Z/)?.[0] ?? '');
     const starts = this.#service.starts.filter(({ scheduledAt }) => scheduledAt.getTime() === dueMs);
-    if (code === 'SCHEDULE_INTERRUPTED') {
+    // The interruption of a run's last attempt is reported as `JOB_FAILED`.
+    if (code === 'SCHEDULE_INTERRUPTED' || message.includes('has no recorded result')) {
+      const attempt = Number(message.match(/attempt (\d+)/)?.[1]);
+      const start = starts.find((other) => other.attempt === attempt && other.at <= at);
+      if (start !== undefined) return (this.#crashedAt.get(start.instance) ?? Infinity) > at;
       // Only the instance that made a claim knows that it never called the job. It gives the claim back unless it
       // crashes or stops first, because no fault here keeps it from the record for a whole run lease.
-      const isStranded = ({ scheduledAtMs, attempt, attemptId, result }: Run): boolean =>
-        scheduledAtMs === dueMs &&
-        result === 'interrupted' &&
-        !starts.some((start) => start.attempt === attempt) &&
-        (this.#strandedAt.get(attemptId) ?? Infinity) <= at;
-      const hasStrandedClaim = this.#record.runs.some(isStranded);
-      return !hasStrandedClaim && !starts.some(({ instance }) => this.#crashedAt.has(instance));
+      const isStranded = (run: Run): boolean =>
+        run.scheduledAtMs === dueMs &&
+        run.attempt === attempt &&
+        run.result === 'interrupted' &&
+        (this.#strandedAt.get(run.attemptId) ?? Infinity) <= at;
+      return !this.#record.runs.some(isStranded);
     }
     if (code === 'SCHEDULE_OVERDUE') {
       // A follower learns of a start only at its next successful read.
