@@ -34,14 +34,6 @@ test.each([371, 389, 742])(
   (seed) => new Operations('nodes', seed, undefined, { usesRecord: false }).check(),
 );
 
-test.each([75_178, 75_432])(
-  'if the state is deleted while the cron expression changes, every lost run is still reported (seed %d)',
-  (seed) => new Operations('nodes', seed).check(),
-);
-
-test('if the state is deleted during a long wait for a run lease, every lost run is still reported', () =>
-  planted([SEPARATE_WRITES], () => new Operations('nodes', 75_178).check()));
-
 test('a deletion of the state may clear a lost run from the health report at once', () =>
   new Operations('nodes', 576_087_791).check());
 

@@ -146,6 +146,23 @@ test('after the schedule state is deleted, a new leader skips runs that the old 
   expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(iso(10))]);
 });
 
+test('if the state is deleted while two expressions take turns, the runs that were due are reported', async () => {
+  const definitions = [
+    { id: '*/20 * * * * * UTC', firstSeenAtMs: wallMs(-50), replacedAtMs: null },
+    { id: '*/10 * * * * * UTC', firstSeenAtMs: wallMs(-100), replacedAtMs: wallMs(-50) },
+  ];
+  const record = new ScheduleRecord().edit({ definitions, cursorMs: wallMs(-40) });
+  const service = await elected('nodes', { usesRecord: true, record });
+  await service.add({}, undefined, service.followers).runTo(6);
+  await service.eraseState();
+  await service.runTo(8);
+  await service.finish<unknown>(service.leader.raft.resign());
+  await service.runTo(9.5);
+  expect(service.messages('SCHEDULE_SKIPPED')).toContainEqual(
+    expect.stringContaining(`runs from ${iso(-30)} through ${iso(0)}; its state was deleted`),
+  );
+});
+
 test('if a leader is re-elected and the schedule state is then deleted, the leader does not retry an attempt from its earlier term', async () => {
   const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
   const { leader, followers } = await cluster.elect();
