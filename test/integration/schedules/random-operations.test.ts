@@ -29,6 +29,10 @@ const SEPARATE_WRITES = wrong(Planner, 'next', async (right, state) => {
   return { ...redefined, state: { ...redefined.state, run: state.run } };
 });
 
+const FORGOTTEN_WRITES = wrong(WritesInDoubt, 'observe', function (right, state) {
+  if (this.needsRead) right(state);
+});
+
 test.each([371, 389, 742])(
   'if the schedule state is deleted, every lost run is still reported (seed %d)',
   (seed) => new Operations('nodes', seed, undefined, { usesRecord: false }).check(),
@@ -63,6 +67,17 @@ test('ten cancels in a row may come too late or during an outage', () =>
 
 test('no run is interrupted if its leader is partitioned between storing the attempt and calling the job', () =>
   new LongRuns('nodes', 17_200_172).check());
+
+test('a former leader that gets no replies reports its unrecorded result once', () =>
+  new Operations('nodes', 7).check(new AimedOutages(7, { hasOneWay: true })));
+
+test.each([
+  ['it is reported as JOB_FAILED', 23, /reported JOB_FAILED/],
+  ['the instance that retries the run crashes later', 35, /reported SCHEDULE_INTERRUPTED/],
+])('LongRuns detects a false interruption even if %s', (_, seed, violation) => {
+  const check = () => new LongRuns('nodes', seed).check(new AimedOutages(seed));
+  return expect(planted([FORGOTTEN_WRITES], check)).rejects.toThrow(violation);
+});
 
 test.each([
   [
@@ -106,8 +121,15 @@ test.each([
     'a write in doubt is forgotten once nothing waits for it',
     LongRuns,
     /reported SCHEDULE_INTERRUPTED/,
-    wrong(WritesInDoubt, 'observe', function (right, state) {
-      if (this.needsRead) right(state);
+    FORGOTTEN_WRITES,
+  ],
+  [
+    'an unrecorded result is reported twice',
+    Operations,
+    /unrecorded result again/,
+    wrong(Reports, 'outcomeNotRecorded', (right, cause) => {
+      right(cause);
+      right(cause);
     }),
   ],
   [
@@ -145,6 +167,10 @@ describe.each(KINDS)('when the schedule runs on %s,', (kind) => {
   describe.each([Operations, LongRuns, Cancels])('the checks of $name', (Simulation) => {
     test.each(SEEDS)('hold if outages begin at a due time and hold requests (seed %d)', (seed) =>
       new Simulation(kind, seed).check(new AimedOutages(seed)),
+    );
+
+    test.each(SEEDS)("hold if outages drop only the replies to the leader's requests (seed %d)", (seed) =>
+      new Simulation(kind, seed).check(new AimedOutages(seed, { hasOneWay: true })),
     );
   });
 });

@@ -1,7 +1,7 @@
 import { cancelRun, type ScheduleOptions } from 'raftbeat/schedule';
 import { expect } from 'vitest';
 import { L } from '../constants.js';
-import type { AimedOutages } from './outages.js';
+import { type AimedOutages, expectOneErrorPerResult } from './outages.js';
 import { fail, START } from './schedule-cluster.js';
 import { type Instance, type Job, type Kind, Service } from './service.js';
 
@@ -74,6 +74,7 @@ export class Cancels {
     this.#checkCalls();
     expect(this.#violations, JSON.stringify(this.#options)).toEqual([]);
     expect(this.#confirmed.size, 'confirmed cancels').toBeGreaterThan(0);
+    expectOneErrorPerResult(service);
   }
 
   #checkCalls(): void {
@@ -168,11 +169,9 @@ export class Cancels {
     const service = this.#service;
     if (this.#outages?.choose(service))
       await service.world.advance(this.#outages.untilDueMs(service, 10_000));
-    const heals = service.instances.map(({ ip }) => service.network.isolate(ip));
-    service.isRecordDown = true;
+    const heal = this.#outages?.beginOneWay(service) ?? service.beginOutage(service.instances);
     await service.world.advance(service.random.below(RUN_LEASE_MS / 2));
-    service.isRecordDown = false;
-    for (const heal of heals) heal();
+    heal();
   }
 
   #replace(instance: Instance): void {

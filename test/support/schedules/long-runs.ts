@@ -4,7 +4,7 @@ import { MemoryRecord } from 'raftbeat/testing';
 import { expect } from 'vitest';
 import type { Run, State } from '../../../src/schedule/state/state.js';
 import { L } from '../constants.js';
-import type { AimedOutages } from './outages.js';
+import { type AimedOutages, expectOneErrorPerResult } from './outages.js';
 import { fail, hang, START } from './schedule-cluster.js';
 import {
   DELIVERY_MS,
@@ -121,6 +121,7 @@ export class LongRuns {
     if (this.#violations.length === 0) await this.#checkExpiry();
     const report = [this.#violations[0], JSON.stringify(this.#options), ...this.#timeline];
     expect(this.#violations, report.join('\n')).toEqual([]);
+    expectOneErrorPerResult(service);
   }
 
   /** A leader with another expression must end the attempt of a dead instance after one run lease. */
@@ -277,8 +278,10 @@ export class LongRuns {
       target.replyMs = () => 1 + random.below(L / 4);
       return;
     }
-    if (operation === 'outage') return this.#disconnect([...service.instances]);
-    if (operation === 'partition') return this.#disconnect([target]).then(service.network.isolate(target.ip));
+    if (operation === 'outage')
+      return this.#outage(this.#outages?.beginOneWay(service) ?? disconnect([...service.instances]));
+    if (operation === 'partition')
+      return this.#outage(disconnect([target])).then(service.network.isolate(target.ip));
     if (operation === 'crash') return this.#crash(target);
     if (this.#departing.has(target)) return;
     // Either call may be rejected, for example on a follower or while another manual run is waiting.
@@ -336,10 +339,9 @@ export class LongRuns {
     clock.resume();
   }
 
-  async #disconnect(instances: readonly Instance[]): Promise<void> {
-    for (const instance of instances) instance.isDisconnected = true;
+  async #outage(heal: () => void): Promise<void> {
     await this.#waitOutFault();
-    for (const instance of instances) instance.isDisconnected = false;
+    heal();
     if (this.#service.holdsRequests) this.#holdsEndedAt.push(this.#service.world.now);
   }
 
@@ -358,6 +360,14 @@ export class LongRuns {
   #log(text: string): void {
     this.#timeline.push(`${this.#service.world.now} ms: ${text}`);
   }
+}
+
+/** Cuts `instances` off from the records. Returns a function that reconnects them. */
+function disconnect(instances: readonly Instance[]): () => void {
+  for (const instance of instances) instance.isDisconnected = true;
+  return () => {
+    for (const instance of instances) instance.isDisconnected = false;
+  };
 }
 
 function nameOf({ attempt, scheduledAtMs, instance }: Call): string {

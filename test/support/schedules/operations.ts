@@ -4,7 +4,7 @@ import { MemoryRecord } from 'raftbeat/testing';
 import { expect } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { L } from '../constants.js';
-import type { AimedOutages } from './outages.js';
+import { type AimedOutages, expectOneErrorPerResult } from './outages.js';
 import { fail, START } from './schedule-cluster.js';
 import { FAILOVER_MS, type Instance, type Job, type Kind, Service } from './service.js';
 
@@ -140,6 +140,7 @@ export class Operations {
     );
     expect(attempts, 'no attempt starts twice').toEqual([...new Set(attempts)]);
     expect(service.codes).not.toContain('SCHEDULE_CONFLICT');
+    expectOneErrorPerResult(service);
   }
 
   /**
@@ -294,12 +295,10 @@ export class Operations {
   async #outage(): Promise<void> {
     const service = this.#service;
     if (this.#outages?.choose(service)) await this.#advance(this.#outages.untilDueMs(service, PERIOD_MS));
-    const heals =
-      service.kind === 'nodes' ? service.instances.map(({ ip }) => service.network.isolate(ip)) : [];
-    service.isRecordDown = true;
+    const isolated = service.kind === 'nodes' ? service.instances : [];
+    const heal = this.#outages?.beginOneWay(service) ?? service.beginOutage(isolated);
     await this.#advance(service.random.below(25_000));
-    service.isRecordDown = false;
-    for (const heal of heals) heal();
+    heal();
   }
 
   async #during(begin: () => void, end: () => void): Promise<void> {

@@ -1,6 +1,7 @@
+import { expect } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { START } from './schedule-cluster.js';
-import type { Service } from './service.js';
+import type { Instance, Service } from './service.js';
 
 /**
  * Makes the outages of a simulation leave writes in doubt. Half of them hold requests instead of rejecting them, and
@@ -9,9 +10,12 @@ import type { Service } from './service.js';
  */
 export class AimedOutages {
   readonly #random: SimRandom;
+  readonly #hasOneWay: boolean;
 
-  constructor(seed: number) {
+  /** `hasOneWay` adds outages that drop only replies. It changes the story of a seed. */
+  constructor(seed: number, { hasOneWay = false } = {}) {
     this.#random = new SimRandom(seed, 'outages');
+    this.#hasOneWay = hasOneWay;
   }
 
   /** Chooses the kind of the next outage, and returns whether to aim it. */
@@ -29,4 +33,37 @@ export class AimedOutages {
   lagMs(): number {
     return this.#random.below(this.#random.pick([2, 2, 4, 100]));
   }
+
+  /**
+   * Chooses whether the next outage drops only the replies to the leader's requests. If so, it begins now or as the
+   * next call of the job ends, and the returned function ends it. Otherwise this returns null.
+   */
+  beginOneWay(service: Service): (() => void) | null {
+    if (!this.#hasOneWay || this.#random.chance(0.25)) return null;
+    let heal = (): void => {};
+    const begin = (instance: Instance): void => {
+      service.onCallEnded = () => {};
+      heal = service.dropRepliesTo(instance);
+    };
+    if (service.leader !== undefined && this.#random.chance(0.4)) begin(service.leader);
+    else service.onCallEnded = begin;
+    return () => {
+      service.onCallEnded = () => {};
+      heal();
+    };
+  }
+}
+
+/** An instance may give up on a result again only after it has had a new reason to store one. */
+export function expectOneErrorPerResult({ unrecorded }: Service): void {
+  const repeats = unrecorded.filter(({ instance, at }, index) => {
+    const previous = unrecorded.slice(0, index).findLast((other) => other.instance === instance);
+    return (
+      previous !== undefined && !instance.storeReasonsAt.some((time) => previous.at <= time && time <= at)
+    );
+  });
+  expect(
+    repeats.map(({ instance, at }) => `${instance.ip} at ${at} ms`),
+    'errors that report an unrecorded result again',
+  ).toEqual([]);
 }

@@ -63,6 +63,8 @@ export class Instance {
    * registry.
    */
   readonly record: SharedRecord | undefined;
+  /** When this instance got a reason to store a result: a call of the job ended, or it was elected. */
+  readonly storeReasonsAt: number[] = [];
   readonly #service: Service;
 
   constructor(service: Service, ip: string) {
@@ -104,9 +106,18 @@ export class Instance {
   /** Registers a schedule. By default, it is named `report` and runs every ten seconds. */
   add(options: Partial<ScheduleOptions> = {}, job?: Job): Promise<void> {
     const all = { name: 'report', cron: '*/10 * * * * *', record: this.record, ...options };
-    return schedule(this.raft, all, (context) => {
-      this.#service.starts.push({ ...context, instance: this, at: this.#service.world.now });
-      return job?.(context, this);
+    const service = this.#service;
+    const { raft } = this;
+    const noteReason = (): void => void this.storeReasonsAt.push(service.world.now);
+    (raft as RaftNode).on('makeLeader', () => raft.isLeader() && noteReason());
+    return schedule(raft, all, (context) => {
+      service.starts.push({ ...context, instance: this, at: service.world.now });
+      const call = job?.(context, this);
+      void Promise.allSettled([call]).then(() => {
+        noteReason();
+        service.onCallEnded(this);
+      });
+      return call;
     });
   }
 
@@ -198,6 +209,7 @@ export class Service {
   /** Returns how long after an outage a held request or reply arrives. */
   deliveryMs: () => number;
   onSwapSent = (_next: string, _sender: Instance): void => {};
+  onCallEnded = (_instance: Instance): void => {};
   readonly handoverMs: number;
   readonly leaderTimeoutMs: number;
   readonly logger: Logger | undefined;
@@ -255,6 +267,11 @@ export class Service {
     return this.problems.map(({ code }) => code).filter((code) => /JOB|SCHEDULE/.test(code));
   }
 
+  /** The errors that say that an instance has given up storing a result. */
+  get unrecorded(): Problem[] {
+    return this.problems.filter(({ message }) => message.includes('could not record its last attempt'));
+  }
+
   /** Whether the registry or the `MemoryRecord` holds the state of the `report` schedule. */
   get hasState(): boolean {
     if (this.usesRecord) return this.record.value?.includes('report') === true;
@@ -288,6 +305,16 @@ export class Service {
     this.network.detach(instance.ip);
     this.instances = this.instances.filter((other) => other !== instance);
     this.world.hosts.splice(this.world.hosts.indexOf(instance.clock), 1);
+  }
+
+  /** Makes the record unreachable, and partitions `isolated` from their peers. Returns a function that ends the outage. */
+  beginOutage(isolated: readonly Instance[]): () => void {
+    const heals = isolated.map(({ ip }) => this.network.isolate(ip));
+    this.isRecordDown = true;
+    return () => {
+      this.isRecordDown = false;
+      for (const heal of heals) heal();
+    };
   }
 
   /**

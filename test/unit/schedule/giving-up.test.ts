@@ -22,9 +22,6 @@ const SETUPS = [
   ...KINDS.map((kind) => ({ kind, usesRecord: true })),
 ] as const;
 
-const unrecorded = (service: Service): string[] =>
-  service.messages('SCHEDULE_STATE_FAILED').filter((message) => message.includes('could not record'));
-
 /** A replica cannot choose its successor, so this may take several handovers. */
 async function elect(service: Service, instance: Instance): Promise<void> {
   for (let round = 0; round < 10 && service.leader !== instance; round++) {
@@ -62,7 +59,7 @@ describe.each(SETUPS)('on $kind with usesRecord: $usesRecord, a former leader', 
   test('reports once that it could not record a result, although it keeps trying to read it', async () => {
     const { service } = await withoutReplies();
     await service.runTo(150);
-    expect(unrecorded(service)).toHaveLength(1);
+    expect(service.unrecorded).toHaveLength(1);
   });
 
   test('reports an overdue run while it cannot read', async () => {
@@ -96,10 +93,10 @@ describe.each(SETUPS)('on $kind with usesRecord: $usesRecord, a former leader', 
     await service.runTo(80);
     await elect(service, former);
     await service.runTo(100.49);
-    expect([service.ticks, unrecorded(service).length]).toEqual([[40, 100], 1]);
+    expect([service.ticks, service.unrecorded.length]).toEqual([[40, 100], 1]);
     service.dropRepliesTo(former);
     await service.runTo(150);
-    expect(unrecorded(service)).toHaveLength(2);
+    expect(service.unrecorded).toHaveLength(2);
   });
 
   test('does not delay stop() after it has given up', async () => {
@@ -129,7 +126,7 @@ describe.each(KINDS)('on %s, if the record only reads, a former leader', (kind) 
       await elect(service, former);
       await service.finish<unknown>(former.raft.resign());
       await service.world.advance(20_000);
-      expect(unrecorded(service)).toHaveLength(count);
+      expect(service.unrecorded).toHaveLength(count);
     }
   });
 
@@ -153,7 +150,7 @@ describe.each(KINDS)('on %s, if the record only reads, a former leader', (kind) 
   test('reports the run as overdue while it cannot give its claim back, and does so afterwards', async () => {
     const { service, former, swap } = await unableToGiveBack();
     expect(service.messages('SCHEDULE_OVERDUE')).toHaveLength(1);
-    expect([service.ticks, unrecorded(service)]).toEqual([[], []]);
+    expect([service.ticks, service.unrecorded]).toEqual([[], []]);
     expect(former.faults).toMatchObject(fault('retrying', `is overdue with the run for ${iso(40)}`));
     swap.mockRestore();
     await service.runTo(76);

@@ -33,6 +33,10 @@ function onEachKind(name: string, Story: typeof Operations | typeof LongRuns | t
     KINDS.flatMap((kind) => [
       [`${name}/${kind}`, (seed: number) => new Story(kind, seed).check()],
       [`${name}/${kind}/aimed`, (seed: number) => new Story(kind, seed).check(new AimedOutages(seed))],
+      [
+        `${name}/${kind}/one-way`,
+        (seed: number) => new Story(kind, seed).check(new AimedOutages(seed, { hasOneWay: true })),
+      ],
     ]),
   );
 }
