@@ -13,6 +13,7 @@ const CLIENTS: readonly string[] = [
   '@opentelemetry/sdk-metrics',
   'amqplib',
   'bullmq',
+  'execa',
   'ioredis',
   'mongodb',
   'mongoose',
@@ -31,6 +32,7 @@ const TESTS: readonly string[] = [
   ...['mongo', 'mysql', 'faults/mongo', 'faults/mariadb', 'faults/postgres'].map(
     (name) => `integration/records/${name}`,
   ),
+  'integration/docs/child-processes',
   'compat/newest/',
 ];
 

@@ -29,6 +29,12 @@ test.skipIf(!(await isInstalled('systemd-analyze', 'systemd')))(
   },
 );
 
+test("the service's unit sends SIGTERM only to Node, which it starts directly", () => {
+  const unit = readFileSync(join(FOLDER, 'raftbeat@.service'), 'utf8');
+  expect(unit).toMatch(/^KillMode=mixed$/m);
+  expect(unit).toMatch(/^ExecStart=\/usr\/bin\/node /m);
+});
+
 test.skipIf(!(await isInstalled('docker-compose')))(
   'the Compose file is valid and defines two servers and a witness',
   async () => {

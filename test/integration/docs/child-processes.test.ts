@@ -1,0 +1,104 @@
+// Runs the snippet of "Child processes" in jobs.md unchanged. A shell script stands in for pg_dump.
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { test } from 'vitest';
+import { fragmentOf } from '../../docs/documents.js';
+import { Workspace } from '../../docs/workspace.js';
+import { isAlive, until } from '../../support/runs.js';
+
+const SNIPPET = fragmentOf('src/docs/jobs.md', 'execa(');
+
+const AS_JOB = `
+import { fromEnv } from 'raftbeat/env';
+const raft = fromEnv();
+await raft.start();
+await raft.whileLeader(backUp, { retry: true });`;
+
+const AS_LEASED_RUN = `
+import { startJobs } from 'raftbeat/jobs';
+import { inMemory } from 'raftbeat/replicas';
+const jobs = await startJobs({ record: inMemory() });
+jobs.schedule({ name: 'backup', cron: '@yearly', firstRun: 'at-startup' }, (run) =>
+  backUp(run).then(() => console.log('the backup is complete')),
+);`;
+
+/** Announces the script's process id, and works for at most 30 s. */
+const WORK = 'echo $$ > id; mv id pid; for i in $(seq 300); do sleep 0.1; done';
+const CLEANS_UP = `trap 'sleep 0.3; echo stopping; echo stopping >&2; touch cleaned; exit 1' TERM; ${WORK}`;
+
+/** Starts a service whose pg_dump runs `script` in a folder of its own. */
+async function startService(service: string, script: string) {
+  const folder = mkdtempSync(join(tmpdir(), 'raftbeat-child-'));
+  writeFileSync(join(folder, 'pg_dump'), `#!/bin/sh\ncd "$(dirname "$0")"\n${script}\n`, { mode: 0o755 });
+  const workspace = await Workspace.create();
+  workspace.write('main.mjs', SNIPPET + service);
+  const run = workspace.run(['main.mjs'], { PATH: folder + delimiter + process.env['PATH'] });
+  const has = (name: string): boolean => existsSync(join(folder, name));
+  const created = (name: string) =>
+    until(
+      () => has(name),
+      () => `the child to create ${name}\n${run.output}`,
+    );
+  return {
+    run,
+    has,
+    created,
+    create: (name: string) => writeFileSync(join(folder, name), ''),
+    childPid: () => created('pid').then(() => Number(readFileSync(join(folder, 'pid'), 'utf8'))),
+    async [Symbol.asyncDispose]() {
+      await workspace[Symbol.asyncDispose]();
+      rmSync(folder, { recursive: true, force: true });
+    },
+  };
+}
+
+test.concurrent('a deploy waits for a child that prints during its cleanup', async ({ expect }) => {
+  await using service = await startService(AS_JOB, CLEANS_UP);
+  await service.childPid();
+  service.run.signal('SIGTERM');
+  await service.run.ends();
+  expect(service.has('cleaned')).toBe(true);
+  expect(service.run.stderr).not.toMatch(/_FAILED|SLOW_JOB/);
+});
+
+test.concurrent('a child that ignores SIGTERM is killed within handoverMs', async ({ expect }) => {
+  await using service = await startService(AS_JOB, `trap '' TERM; ${WORK}`);
+  const pid = await service.childPid();
+  service.run.signal('SIGTERM');
+  await service.run.ends();
+  expect(isAlive(pid)).toBe(false);
+  expect(service.run.stderr).not.toMatch(/_FAILED|SLOW_JOB/);
+});
+
+test.concurrent('an uncaught error stops the child', async ({ expect }) => {
+  const crash = `process.on('SIGUSR2', () => { throw new Error('boom') });`;
+  await using service = await startService(crash + AS_JOB, `trap 'touch stopped; exit 1' TERM; ${WORK}`);
+  await service.childPid();
+  service.run.signal('SIGUSR2');
+  expect(await service.run.ends()).toBe(1);
+  await service.created('stopped');
+});
+
+test.concurrent("the error of a failed child includes the child's stderr", async ({ expect }) => {
+  await using service = await startService(AS_JOB, 'echo "the disk is full" >&2; exit 1');
+  await service.run.says(/the disk is full/);
+  expect(service.run.stderr).toContain('JOB_FAILED');
+});
+
+test.concurrent("a child may read stdin, and print more than execa's buffer holds", async ({ expect }) => {
+  await using service = await startService(AS_LEASED_RUN, 'cat; head -c 110000000 /dev/zero');
+  const [outcome] = await service.run.says(/the backup is complete|JOB_FAILED/);
+  expect(outcome).toBe('the backup is complete');
+});
+
+test.concurrent('the child of a leased run finishes if only Node gets SIGTERM', async ({ expect }) => {
+  const script = 'touch working; for i in $(seq 300); do [ -e go ] && exit; sleep 0.1; done; exit 1';
+  await using service = await startService(AS_LEASED_RUN, script);
+  await service.created('working');
+  service.run.signal('SIGTERM');
+  await service.run.says(/STOP_DELAYED/);
+  service.create('go');
+  await service.run.ends();
+  expect(service.run.stdout).toContain('the backup is complete');
+});
