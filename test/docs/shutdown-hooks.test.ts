@@ -1,13 +1,14 @@
 // Runs the hooks of frameworks.md. A framework can also call its shutdown hook after a failed start or in
 // its own commands, where a TypeError would hide the real error.
+import { transformSync } from 'esbuild';
 import { expect, test, vi } from 'vitest';
-import { readDocument } from './documents.js';
+import { fragmentOf, readDocument } from './documents.js';
 
 type Hook = (done?: () => void) => Promise<void> | undefined;
 
 /** Returns the function in the framework's row of the table, with `raft` in its scope. */
 function hookOf(framework: string, raft?: { stop(): Promise<void> }): Hook {
-  const row = new RegExp(`^\\| ${framework} \\| \`(?:\\w+: |let raft.*; app\\.terminating)(.+?)\``, 'm');
+  const row = new RegExp(`^\\| ${framework} \\| \`\\w+: (.+?)\``, 'm');
   const [, code] = row.exec(readDocument('src/docs/frameworks.md').text)!;
   return new Function('raft', `return ${code}`)(raft);
 }
@@ -37,10 +38,48 @@ test('the Strapi hook returns the promise of stop()', () => {
   expect(hookOf('Strapi', { stop: () => stopped })()).toBe(stopped);
 });
 
-test('the AdonisJS hook returns the promise of stop(), or nothing if raftbeat was never created', () => {
-  const stopped = Promise.resolve();
-  expect(hookOf('AdonisJS', { stop: () => stopped })()).toBe(stopped);
-  expect(hookOf('AdonisJS')()).toBeUndefined();
+/** Runs the AdonisJS preload file, and returns its hooks and what they have done. */
+function preloadAdonis(start: () => Promise<void> = async () => {}) {
+  const steps: string[] = [];
+  const step = (name: string) => async () => {
+    await new Promise(setImmediate);
+    steps.push(name);
+  };
+  const app = { terminating: vi.fn(), ready: vi.fn() };
+  const scope = {
+    app,
+    pg: {
+      Pool: class {
+        end = () => steps.push('closed the pool');
+      },
+    },
+    inPostgres: () => {},
+    startJobs: () => start().then(() => ({ schedule: () => steps.push('scheduled'), stop: step('stopped') })),
+    console: { error: () => steps.push('logged') },
+    process: { env: {}, exit: (code: number) => steps.push(`exited with ${code}`) },
+  };
+  const source = fragmentOf('src/docs/frameworks.md', 'app.terminating').replaceAll(/^import .*/gm, '');
+  new Function(...Object.keys(scope), transformSync(source, { loader: 'ts' }).code)(...Object.values(scope));
+  return { steps, ready: app.ready.mock.lastCall![0], terminating: app.terminating.mock.lastCall![0] };
+}
+
+test('the AdonisJS hook closes the pool only after stop() has resolved', async () => {
+  const { steps, ready, terminating } = preloadAdonis();
+  await ready();
+  await terminating();
+  expect(steps).toEqual(['scheduled', 'stopped', 'closed the pool']);
+});
+
+test('the AdonisJS hook only closes the pool if raftbeat was never created', async () => {
+  const { steps, terminating } = preloadAdonis();
+  await terminating();
+  expect(steps).toEqual(['closed the pool']);
+});
+
+test('the AdonisJS preload file exits if raftbeat cannot start', async () => {
+  const { steps, ready } = preloadAdonis(() => Promise.reject(new Error('no database')));
+  await ready();
+  expect(steps).toEqual(['logged', 'exited with 1']);
 });
 
 test.each([
