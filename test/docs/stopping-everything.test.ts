@@ -1,0 +1,64 @@
+// Follows "Stopping everything at once" in shutdown.md.
+import { describe, expect, test } from 'vitest';
+import { EVERY_MINUTE, elected, type Job, KINDS, type Service } from '../support/schedules/service.js';
+
+/** Ignores its signal, and is shorter than `handoverMs`. */
+const job: Job = (_, instance) => instance.work(500);
+
+/** Stops all instances together, starts them again, and returns the attempts that have started by 95 s. */
+async function restartAll(service: Service, options: object): Promise<number[]> {
+  const { instances } = service;
+  await service.finish(Promise.all(instances.map(({ process }) => process.stop())));
+  for (const instance of instances) service.kill(instance);
+  service.isRecordDown = false;
+  for (const { ip } of instances) service.launch(ip);
+  await service.add(options, job).runTo(95);
+  return service.starts.map(({ attempt }) => attempt);
+}
+
+async function duringRun(service: Service, options: object): Promise<Service> {
+  await service.add(options, job).runTo(40.1);
+  return service;
+}
+
+describe('if all nodes stop during a run,', () => {
+  test('a schedule in the registry repeats it', async () => {
+    const service = await duringRun(await elected('nodes'), EVERY_MINUTE);
+    expect(await restartAll(service, EVERY_MINUTE)).toEqual([1, 2]);
+  });
+
+  test('a schedule in the registry with maxAttempts: 1 reports it as failed', async () => {
+    const options = { ...EVERY_MINUTE, maxAttempts: 1 };
+    const service = await duringRun(await elected('nodes'), options);
+    expect(await restartAll(service, options)).toEqual([1]);
+    expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('has no recorded result')]);
+  });
+
+  test('a schedule with a record does not repeat it', async () => {
+    const service = await duringRun(await elected('nodes', { usesRecord: true }), EVERY_MINUTE);
+    expect(await restartAll(service, EVERY_MINUTE)).toEqual([1]);
+  });
+});
+
+test('a paused schedule whose run has ended repeats nothing, and continues after resume()', async () => {
+  const service = await duringRun(await elected('nodes'), EVERY_MINUTE);
+  await service.finish(service.leader.control.pause());
+  await service.world.until(() => service.leader.status.lastRun?.result !== 'running', 1_000);
+  expect(await restartAll(service, EVERY_MINUTE)).toEqual([1]);
+  await service.finish(service.leader.control.resume());
+  await service.runTo(101);
+  expect(service.ticks).toEqual([40, 100]);
+});
+
+describe.each(KINDS)('on %s, a leased run', (kind) => {
+  const options = { ...EVERY_MINUTE, runLeaseMs: 10_000 };
+
+  test.each([
+    ['is repeated if the database stops with the service', true, [1, 2]],
+    ['is not repeated if the service stops first', false, [1]],
+  ])('%s', async (_, isRecordDown, attempts) => {
+    const service = await duringRun(await elected(kind, { usesRecord: true }), options);
+    service.isRecordDown = isRecordDown;
+    expect(await restartAll(service, options)).toEqual(attempts);
+  });
+});
