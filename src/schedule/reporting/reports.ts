@@ -103,9 +103,7 @@ export class Reports {
     if (loss !== undefined) {
       const runs = `the ${runsOf(loss)}; use runNow(), the dashboard or the CLI to make up for a run`;
       if (loss.cause !== 'failed') return this.#fault('failed', `skipped ${runs}`);
-      const isInterrupted = (it: Run | ScheduleAttempt | null): boolean =>
-        it?.result === 'interrupted' && it.scheduledAtMs >= loss.firstMs && it.scheduledAtMs <= loss.lastMs;
-      const advice = [run, ...recentOf(state)].some(isInterrupted) ? CHECK_ADVICE : '';
+      const advice = mayHaveFinished(loss, state) ? CHECK_ADVICE : '';
       return this.#fault('failed', `gave up on ${runs}${advice}${this.#why(state, loss.lastMs)}`);
     }
     if (run === null || run.retryAtMs === null || run.result === 'pending') return null;
@@ -400,6 +398,14 @@ export function runsOf({ firstMs, lastMs }: Runs): string {
 /** Returns the duration of an attempt that has ended. It is 0 if the wall clock stepped back meanwhile. */
 export function durationOf({ startedAtMs, finishedAtMs }: Pick<Run, 'startedAtMs' | 'finishedAtMs'>): number {
   return Math.max(0, Math.round((finishedAtMs ?? startedAtMs) - startedAtMs));
+}
+
+/** Whether an attempt of the lost runs was interrupted, or the state no longer tells how they ended. */
+function mayHaveFinished({ firstMs, lastMs }: Runs, state: State): boolean {
+  const attempts = [state.run, ...recentOf(state)].filter(
+    (attempt) => attempt !== null && attempt.scheduledAtMs >= firstMs && attempt.scheduledAtMs <= lastMs,
+  );
+  return attempts.length === 0 || attempts.some((attempt) => attempt?.result === 'interrupted');
 }
 
 function attemptOf({ attempt, scheduledAtMs }: Run): string {

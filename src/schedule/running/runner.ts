@@ -499,7 +499,7 @@ export class Runner implements Task, ActiveRunner {
     return this.#hooks.isRunning() ? Infinity : runLeaseMs;
   }
 
-  /** Reports a result only once, although each failure of late work calls this method again. */
+  /** Each failure of late work calls this method again, but only the first call reports the result. */
   #giveUp(cause: unknown): void {
     const { inDoubt, reports, seen } = this.#schedule;
     const isRepeat = this.#hasGivenUp;

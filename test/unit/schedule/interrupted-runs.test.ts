@@ -23,15 +23,11 @@ describe.each(KINDS)('on %s, if a run has no recorded result,', (kind) => {
       const service = await afterCrash({ maxAttempts: 1, history });
       expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining(ADVICE)]);
       for (const { faults } of service.instances) expect(faults).toMatchObject(fault('failed', ADVICE));
+      await service.runTo(102);
+      expect(service.ticks, 'the next run is in progress').toEqual([40, 100]);
+      for (const { faults } of service.instances) expect(faults).toMatchObject(fault('failed', ADVICE));
     },
   );
-
-  test('health keeps that advice while the next run is in progress', async () => {
-    const service = await afterCrash({ maxAttempts: 1 });
-    await service.runTo(102);
-    expect(service.ticks).toEqual([40, 100]);
-    for (const { faults } of service.instances) expect(faults).toMatchObject(fault('failed', ADVICE));
-  });
 
   test('the announcement of a retry does not give that advice', async () => {
     const service = await afterCrash({ maxAttempts: 2 });
@@ -39,12 +35,15 @@ describe.each(KINDS)('on %s, if a run has no recorded result,', (kind) => {
   });
 });
 
-test('a run whose job has failed by itself gets no advice to check its work', async () => {
-  const { cluster } = singleNode({ maxAttempts: 1 }, fail);
-  await cluster.runTo(12);
-  expect(cluster.errorMessages).toEqual([expect.stringMatching(/gave up .* \(after \d+ ms\)$/)]);
-  expect(cluster.faults()).toMatchObject(fault('failed', 'to make up for a run. Attempt 1 failed'));
-});
+test.each(['full', 'none'] as const)(
+  'a run whose job has failed by itself gets no such advice (history: %s)',
+  async (history) => {
+    const { cluster } = singleNode({ maxAttempts: 1, history }, fail);
+    await cluster.runTo(12);
+    expect(cluster.errorMessages).toEqual([expect.stringMatching(/gave up .* \(after \d+ ms\)$/)]);
+    expect(cluster.faults()).toMatchObject(fault('failed', 'to make up for a run. Attempt 1 failed'));
+  },
+);
 
 test.each([
   [-30, false],
@@ -60,7 +59,8 @@ test.each([
       lastMs: wallMs(-10),
       clearedFromMs: wallMs(-10),
     } as const;
-    const recent = [{ ...storedRun(at, { result: 'interrupted' }), instance: 'b' }];
+    const runs = [storedRun(-15, { result: 'failed' }), storedRun(at, { result: 'interrupted' })];
+    const recent = runs.map((run) => ({ ...run, instance: 'b' }));
     const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ loss, recent }));
     await cluster.runTo(1);
     expect(cluster.faults()).toMatchObject(fault('failed', `gave up on the runs from ${iso(-20)}`));
