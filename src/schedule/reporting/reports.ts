@@ -22,8 +22,7 @@ const SLOW_RESULT_MS = 1_000;
 const CRASH_ADVICE =
   '. If the process is stopping after an uncaught error, it must call stop({ crashed: true }), or the crash counts as a deploy';
 
-const CHECK_ADVICE =
-  ". Check the job's work before you repeat the run, because an interrupted attempt may have finished it";
+const CHECK_ADVICE = '. The job may have done its work, so check that before you repeat the run';
 
 const ENDINGS: Partial<Record<(Run | ScheduleAttempt)['result'], string>> = {
   failed: 'failed',

@@ -107,7 +107,7 @@ describe("a schedule's fault", () => {
   const loss = { cause: 'failed', firstMs: wallMs(0), lastMs: wallMs(0), clearedFromMs: wallMs(0) } as const;
 
   test.each([
-    ['no attempt of another run', [failedOn('b', -10)], /may have finished it$/],
+    ['no attempt of another run', [failedOn('b', -10)], /before you repeat the run$/],
     ['an attempt without an error', [failedOn('b', 0, { result: 'timedOut' })], /Attempt 1 timed out on b$/],
     ['the last attempt', [failedOn('b', 0), failedOn('c', 0, { error: 'no' })], /failed on c: no$/],
   ])('names %s', async (_, recent, message) => {

@@ -6,7 +6,7 @@ import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/s
 
 forbidUnhandledRejections();
 
-const ADVICE = "Check the job's work before you repeat the run";
+const ADVICE = 'The job may have done its work, so check that before you repeat the run';
 
 describe.each(KINDS)('on %s, if a run has no recorded result,', (kind) => {
   async function afterCrash(options: object) {

@@ -166,7 +166,7 @@ describe('for schedules on a single node,', () => {
     await cluster.runTo(2);
     expect(cluster.ticks()).toEqual([0]);
     expect(cluster.errorMessages).toEqual([
-      expect.stringMatching(`gave up on the run for ${iso(-10)}; attempt 3 of 3 did not succeed\\. Check`),
+      expect.stringMatching(`gave up on the run for ${iso(-10)}; attempt 3 of 3 did not succeed\\. The job`),
     ]);
   });
 
