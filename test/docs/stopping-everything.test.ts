@@ -1,5 +1,6 @@
 // Follows "Stopping everything at once" in shutdown.md.
 import { describe, expect, test } from 'vitest';
+import { iso } from '../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, type Job, KINDS, type Service } from '../support/schedules/service.js';
 
 /** Ignores its signal, and is shorter than `handoverMs`. */
@@ -48,6 +49,20 @@ test('a paused schedule whose run has ended repeats nothing, and continues after
   await service.finish(service.leader.control.resume());
   await service.runTo(101);
   expect(service.ticks).toEqual([40, 100]);
+});
+
+test('runNow() makes up for a run that was due while a schedule moved to a record', async () => {
+  const service = await elected('nodes');
+  const old = new AbortController();
+  await service.add({ ...EVERY_MINUTE, signal: old.signal }).runTo(45);
+  await service.finish(service.leader.control.pause());
+  await service.runTo(105);
+  old.abort();
+  await service.add({ ...EVERY_MINUTE, record: service.record }).runTo(115);
+  expect([service.ticks, service.codes]).toEqual([[40], []]);
+  await service.finish(service.leader.control.runNow({ scheduledAt: new Date(iso(100)) }));
+  await service.runTo(161);
+  expect(service.ticks).toEqual([40, 100, 160]);
 });
 
 describe.each(KINDS)('on %s, a leased run', (kind) => {
