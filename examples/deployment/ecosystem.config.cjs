@@ -19,7 +19,7 @@ module.exports = {
       // timeout (5 s). This value exceeds the election timeout, so that each new worker can vote before pm2
       // stops the next old worker.
       listen_timeout: 7_000,
-      // This timeout is longer than handoverMs (5 s), so that the job can finish after SIGINT.
+      // Keep this above handoverMs (5 s) plus your longest leased run, so that jobs can finish after SIGINT.
       kill_timeout: 10_000,
       // Without a delay, pm2 gives up after 16 failed starts, for example while the disk is full.
       restart_delay: 1_000,

@@ -23,6 +23,9 @@ jobs.schedule({ name: 'backup', cron: '@yearly', firstRun: 'at-startup' }, (run)
   backUp(run).then(() => console.log('the backup is complete')),
 );`;
 
+/** Opens the output file at once, as pg_dump does, and links to the service's directory from the script's own. */
+const PROLOGUE = 'touch "$2"; service=$PWD; cd "$(dirname "$0")"; ln -sfn "$service" service';
+
 /** Announces the script's process id, and works for at most 30 s. */
 const WORK = 'echo $$ > id; mv id pid; for i in $(seq 300); do sleep 0.1; done';
 const CLEANS_UP = `trap 'sleep 0.3; echo stopping; echo stopping >&2; touch cleaned; exit 1' TERM; ${WORK}`;
@@ -30,7 +33,7 @@ const CLEANS_UP = `trap 'sleep 0.3; echo stopping; echo stopping >&2; touch clea
 /** Starts a service whose pg_dump runs `script` in a folder of its own. */
 async function startService(service: string, script: string) {
   const folder = mkdtempSync(join(tmpdir(), 'raftbeat-child-'));
-  writeFileSync(join(folder, 'pg_dump'), `#!/bin/sh\ncd "$(dirname "$0")"\n${script}\n`, { mode: 0o755 });
+  writeFileSync(join(folder, 'pg_dump'), `#!/bin/sh\n${PROLOGUE}\n${script}\n`, { mode: 0o755 });
   const workspace = await Workspace.create();
   workspace.write('main.mjs', SNIPPET + service);
   const run = workspace.run(['main.mjs'], { PATH: folder + delimiter + process.env['PATH'] });
@@ -59,6 +62,7 @@ test.concurrent('a deploy waits for a child that prints during its cleanup', asy
   service.run.signal('SIGTERM');
   await service.run.ends();
   expect(service.has('cleaned')).toBe(true);
+  expect(service.has('service/backup.sql'), 'half a backup must not replace the last one').toBe(false);
   expect(service.run.stderr).not.toMatch(/_FAILED|SLOW_JOB/);
 });
 
@@ -101,4 +105,5 @@ test.concurrent('the child of a leased run finishes if only Node gets SIGTERM', 
   service.create('go');
   await service.run.ends();
   expect(service.run.stdout).toContain('the backup is complete');
+  expect(service.has('service/backup.sql')).toBe(true);
 });
