@@ -33,6 +33,17 @@ async function atDueTime(kind: Kind, claimantSignal?: AbortSignal) {
   return { service, record, claimant };
 }
 
+/** Returns a service at 170 s. It has lacked its schedule since 10 s, and has missed three runs. */
+async function withMissedRuns(kind: Kind) {
+  const record = new ScheduleRecord();
+  const service = await elected(kind, { usesRecord: true, record });
+  const removal = new AbortController();
+  await service.add({ ...OPTIONS, signal: removal.signal }).runTo(10);
+  removal.abort();
+  await service.runTo(170);
+  return { service, record };
+}
+
 /** Partitions `instance` from its peers and its records. Returns a function that ends the partition. */
 function partition(service: Service, instance: Instance): () => void {
   const heal = service.network.isolate(instance.ip);
@@ -153,12 +164,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     ['with a claim', 'latest', [160]],
     ['without a claim', 'none', []],
   ] as const)('a former leader reports a skip in doubt %s once', async (_, catchUp, ticks) => {
-    const record = new ScheduleRecord();
-    const service = await elected(kind, { usesRecord: true, record });
-    const removal = new AbortController();
-    await service.add({ ...OPTIONS, signal: removal.signal }).runTo(10);
-    removal.abort();
-    await service.runTo(170);
+    const { service, record } = await withMissedRuns(kind);
     const swaps = keepSwaps(record);
     const claimant = service.leader;
     await service.add({ ...OPTIONS, catchUp }).runTo(171);
@@ -174,12 +180,7 @@ describe.each(KINDS)('on %s,', (kind) => {
   });
 
   test('a skip in doubt that is seen, but replaced before the next read, is still reported', async () => {
-    const record = new ScheduleRecord();
-    const service = await elected(kind, { usesRecord: true, record });
-    const removal = new AbortController();
-    await service.add({ ...OPTIONS, signal: removal.signal }).runTo(10);
-    removal.abort();
-    await service.runTo(170);
+    const { service, record } = await withMissedRuns(kind);
     const swaps = keepSwaps(record);
     const { leader } = service;
     await service.add({ ...OPTIONS, catchUp: 'none' }).runTo(173.5);
