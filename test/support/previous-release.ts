@@ -25,6 +25,7 @@ export const RELEASED = [
   '1.0.0-rc.6',
   '1.0.0-rc.7',
   '1.0.0-rc.8',
+  '1.0.0-rc.9',
 ] as const;
 export type Release = (typeof RELEASED)[number];
 
