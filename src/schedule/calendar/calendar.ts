@@ -17,6 +17,9 @@ const MAX_KNOWN_TICKS = 10_000;
 /** Matches a step, `every 5m` or `5m`. If such an expression is invalid, its author may want an interval. */
 const INTERVAL_ATTEMPT = /\/\d|^every|^\d+ ?[a-z]/i;
 
+/** Matches a last word that could name a time zone. An offset such as `+12` is more likely a mistyped weekday. */
+const TRAILING_NAME = / ([a-z]\S*)$/i;
+
 const validZones = new Set<unknown>();
 
 /**
@@ -181,6 +184,8 @@ export class Calendar {
 /** Returns what to write instead of an invalid expression, or null if that is unknown. */
 function adviceFor(cron: string): string | null {
   if (cron === '@reboot') return "To run a schedule at startup too, set firstRun: 'at-startup'";
+  const lastWord = TRAILING_NAME.exec(cron)?.[1];
+  if (isTimeZone(lastWord)) return `Move the time zone "${lastWord}" to the timeZone option`;
   const interval = INTERVAL_ATTEMPT.test(cron) ? "For a fixed interval, use the form '@every 90m'" : null;
   return wrappingRangeAdvice(cron) ?? interval;
 }

@@ -95,3 +95,51 @@ test.each([
 ])('%s is rejected', (cron, message) => {
   expect(() => new Calendar(cron, 'UTC')).toThrow(message);
 });
+
+test.each([
+  ['0 0 * * *', 'UTC'],
+  ['0 0 * * *', 'utc'],
+  ['0 0 0 * * *', 'America/New_York'],
+  ['*/5 * * * *', 'Europe/Berlin'],
+  ['0 22-2 * * Monday', 'Etc/GMT+2'],
+  ['@daily', 'CET'],
+])('%s followed by %s is rejected with advice on the timeZone option', (cron, zone) => {
+  const create = () => new Calendar(`${cron} ${zone}\n`, 'UTC');
+  expect(create).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
+  expect(create).toThrow(`. Move the time zone "${zone}" to the timeZone option`);
+});
+
+// Since Node 22, an offset such as +12 is a valid time zone, but here it is a mistyped weekday.
+test.each(['61 * * * SAT', '0 0 * * * Berlin', '0 0 * * +12', '0 0 UTC * *', 'UTC'])(
+  '%s is rejected without advice on the timeZone option',
+  (cron) => expect(() => new Calendar(cron, 'UTC')).toThrow(/^cron: cannot parse (?!.*timeZone)/),
+);
+
+test.each([
+  // 2027-01-31 and 2027-02-28 are Sundays.
+  [
+    '0 3 LW * *',
+    'the last weekday',
+    ['01-29', '02-26', '03-31', '04-30', '05-31', '06-30', '07-30', '08-31'],
+  ],
+  // 2027-05-15 is a Saturday, and 2027-08-15 is a Sunday.
+  [
+    '0 3 15W * *',
+    'the weekday nearest the 15th',
+    ['01-15', '02-15', '03-15', '04-15', '05-14', '06-15', '07-15', '08-16'],
+  ],
+  ['0 3 * * 5L', 'the last Friday', ['01-29', '02-26', '03-26', '04-30', '05-28', '06-25', '07-30', '08-27']],
+  [
+    '0 3 * * FRI#2',
+    'the second Friday',
+    ['01-08', '02-12', '03-12', '04-09', '05-14', '06-11', '07-09', '08-13'],
+  ],
+])('%s is due on %s of each month, for missed runs too', (cron, _, days) => {
+  const [from, until] = [Date.parse('2027-01-01'), Date.parse('2027-09-02')];
+  for (const [zone, offset] of Object.entries({ UTC: 'Z', 'Asia/Kolkata': '+05:30' })) {
+    const calendar = new Calendar(cron, zone);
+    const times = days.map((day) => Date.parse(`2027-${day}T03:00${offset}`));
+    expect(calendar.upcoming(from, days.length), zone).toEqual(times);
+    expect([...calendar.backwards(from, until)], zone).toEqual(times.toReversed());
+  }
+});
