@@ -10,6 +10,7 @@ import { Cancels } from '../../support/schedules/cancels.js';
 import { LongRuns } from '../../support/schedules/long-runs.js';
 import { Operations } from '../../support/schedules/operations.js';
 import { AimedOutages } from '../../support/schedules/outages.js';
+import { START } from '../../support/schedules/schedule-cluster.js';
 import { KINDS } from '../../support/schedules/service.js';
 import { planted, wrong } from '../../verification/seeded-bugs/wrong.js';
 
@@ -32,6 +33,29 @@ const SEPARATE_WRITES = wrong(Planner, 'next', async (right, state) => {
 const FORGOTTEN_WRITES = wrong(WritesInDoubt, 'observe', function (right, state) {
   if (this.needsRead) right(state);
 });
+
+const NO_SKIP_WARNING = wrong(Reports, 'warn', (right, code, text) => {
+  if (code !== 'SCHEDULE_SKIPPED') right(code, text);
+});
+
+/** Affects only skips that are stored and appear in health, so nothing but their confirmation exposes it. */
+const NO_CATCH_UP_WARNING = wrong(Reports, 'skipped', (right, loss, reason, isFault) => {
+  if (!reason.includes('catchUp')) right(loss, reason, isFault);
+});
+
+const NO_LOSS_IN_HEALTH = wrong(Reports, 'fault', (right, state) =>
+  right(state)?.state === 'failed' ? null : right(state),
+);
+
+/** Tries seeds with aimed outages until one fails with `violation`, and returns the last seed's failure. */
+async function findFailure(violation: RegExp, create: (seed: number) => Operations | LongRuns | Cancels) {
+  let failure = '';
+  for (let seed = 1; seed <= 150 && !violation.test(failure); seed++)
+    failure = await create(seed)
+      .check(new AimedOutages(seed))
+      .then(() => '', String);
+  return failure;
+}
 
 test.each([371, 389, 742])(
   'if the schedule state is deleted, every lost run is still reported (seed %d)',
@@ -71,6 +95,36 @@ test('no run is interrupted if its leader is partitioned between storing the att
 test('a former leader that gets no replies reports its unrecorded result once', () =>
   new Operations('nodes', 7).check(new AimedOutages(7, { hasOneWay: true })));
 
+describe.each([
+  ['gets no reply until its write has been replaced', 'nodes', 1_853_410_690, true, [40, 46]],
+  ['crashes before the reply', 'groups', 20_000_074, false, [16, 16]],
+] as const)('if the writer of a skip %s,', (_, kind, seed, hasOneWay, [first, last]) => {
+  const check = async () => {
+    const story = new Operations(kind, seed);
+    await story.check(new AimedOutages(seed, { hasOneWay }));
+    return story.unconfirmedSkips.excused;
+  };
+
+  test('that skip needs no warning', async () => {
+    expect(await check()).toMatchObject([{ firstMs: START + first * 1_000, lastMs: START + last * 1_000 }]);
+  });
+
+  test('that skip must still appear in the health report', () =>
+    expect(planted([NO_LOSS_IN_HEALTH], check)).rejects.toThrow(/(lost|late) without a report/));
+});
+
+test.each([
+  ['nodes with a registry', 'nodes', false],
+  ['nodes with a record', 'nodes', true],
+  ['groups', 'groups', true],
+  ['replicas', 'replicas', true],
+] as const)('Operations detects that %s never emit SCHEDULE_SKIPPED', async (_, kind, usesRecord) => {
+  const violation = /(lost|late) without a report/;
+  const create = (seed: number) => new Operations(kind, seed, undefined, { usesRecord });
+  for (const plant of [NO_SKIP_WARNING, NO_CATCH_UP_WARNING])
+    expect(await planted([plant], () => findFailure(violation, create))).toMatch(violation);
+});
+
 test.each([
   ['it is reported as JOB_FAILED', 23, /reported JOB_FAILED/],
   ['the instance that retries the run crashes later', 35, /reported SCHEDULE_INTERRUPTED/],
@@ -80,12 +134,7 @@ test.each([
 });
 
 test.each([
-  [
-    'the health report omits a lost run',
-    Operations,
-    /gave up on|skipped the/,
-    wrong(Reports, 'fault', (right, state) => (right(state)?.state === 'failed' ? null : right(state))),
-  ],
+  ['the health report omits a lost run', Operations, /gave up on|skipped the/, NO_LOSS_IN_HEALTH],
   ['a late run is not reported', Operations, /late without a report/, wrong(Reports, 'delayed', () => {})],
   [
     'a run is reported as overdue while it is running',
@@ -139,12 +188,7 @@ test.each([
     SEPARATE_WRITES,
   ],
 ])('the simulations detect this seeded bug: %s', async (_, Simulation, violation, plant) => {
-  const checkSeeds = async () => {
-    let failure = '';
-    for (let seed = 1; seed <= 150 && !violation.test(failure); seed++)
-      failure = await new Simulation('nodes', seed).check(new AimedOutages(seed)).then(() => '', String);
-    return failure;
-  };
+  const checkSeeds = () => findFailure(violation, (seed) => new Simulation('nodes', seed));
   expect(await planted([plant], checkSeeds)).toMatch(violation);
 });
 

@@ -7,6 +7,7 @@ import { L } from '../constants.js';
 import { type AimedOutages, expectOneErrorPerResult } from './outages.js';
 import { fail, START } from './schedule-cluster.js';
 import { FAILOVER_MS, type Instance, type Job, type Kind, Service } from './service.js';
+import { UnconfirmedSkips } from './unconfirmed-skips.js';
 
 const PERIOD_MS = 12_000;
 /**
@@ -73,9 +74,10 @@ function rangeIn(message: string): readonly [number, number] {
 /**
  * Puts one schedule through a seeded sequence of deploys, crashes, outages and hung jobs, on instances with
  * different versions. It checks that no attempt starts twice. It also checks that every due run either
- * completes, or is reported both by an event and in the health report.
+ * completes, or is reported both by an event and in the health report. Only an unconfirmed skip needs no event.
  */
 export class Operations {
+  readonly unconfirmedSkips: UnconfirmedSkips = new UnconfirmedSkips();
   readonly #service: Service;
   readonly #options: Partial<ScheduleOptions>;
   /** When each instance registered the schedule, and when it stopped. */
@@ -198,6 +200,7 @@ export class Operations {
         !this.#completed.has(tick) &&
         !this.#abandoned.has(tick) &&
         !this.#isForgotten(tick) &&
+        !this.unconfirmedSkips.excused.some(({ firstMs, lastMs }) => tick >= firstMs && tick <= lastMs) &&
         !lost.some(([first, last]) => tick >= first && tick <= last),
     );
   }
@@ -240,6 +243,7 @@ export class Operations {
     if (!cron) return;
     if (this.#hardware.chance(0.3)) instance.replyMs = () => 1 + this.#hardware.below(100);
     this.#lives.set(instance, { from: START + world.now, until: Infinity });
+    this.unconfirmedSkips.watch(instance);
     void instance.add({ ...this.#options, cron }, this.#job);
   }
 
@@ -324,6 +328,7 @@ export class Operations {
     for (const end = world.now + ms; world.now < end; ) {
       await world.advance(Math.min(SAMPLE_MS, end - world.now));
       if (this.#service.instances.some(({ faults }) => faults.length > 0)) this.#faultyAt.push(world.now);
+      this.unconfirmedSkips.sampleHealth(this.#service.instances);
       this.#watchDeletions();
     }
   }
