@@ -113,6 +113,21 @@ describe.each([
     expect(planted([NO_LOSS_IN_HEALTH], check)).rejects.toThrow(/(lost|late) without a report/));
 });
 
+describe('if an outage holds the call that would store a lost run,', () => {
+  const check = () => new Operations('groups', 393_192_841).check(new AimedOutages(393_192_841));
+
+  test("a host's health report may list that run late", check);
+
+  test("the host's metrics must still report the loss", () =>
+    expect(planted([wrong(Reports, 'hasRecentLoss', () => false)], check)).rejects.toThrow(/gave up on/));
+});
+
+test("Operations detects that a host's health report omits every lost run", async () => {
+  const violation = /gave up on|skipped the/;
+  const checkSeeds = () => findFailure(violation, (seed) => new Operations('groups', seed));
+  expect(await planted([NO_LOSS_IN_HEALTH], checkSeeds)).toMatch(violation);
+});
+
 test.each([
   ['nodes with a registry', 'nodes', false],
   ['nodes with a record', 'nodes', true],

@@ -86,6 +86,8 @@ export class Operations {
   readonly #completed = new Map<number, number>();
   /** The times at which the health report of any instance showed a problem with the schedule. */
   readonly #faultyAt: number[] = [];
+  /** When a host reported a loss in its metrics while an outage held its call to the record. */
+  readonly #heldLosses: { instance: Instance; time: number }[] = [];
   /** The runs that an operator has requested with `runNow`. */
   readonly #requested: number[] = [];
   /** The `runNow` requests that may have been cancelled when the schedule's state was deleted. */
@@ -183,7 +185,12 @@ export class Operations {
       // A deletion of the state clears it too, possibly before the next sample.
       const isDeleted = this.#deletions.some(({ from, until }) => from <= at + SAMPLE_MS && until >= at);
       const isListed = this.#faultyAt.some((time) => time >= at && time <= at + 2 * L);
-      expect(hasStopped || isCleared || isDeleted || isListed, message).toBe(true);
+      // A host lists a group's fault only after the schedule's pending call, which an outage may hold for longer.
+      const isHeld = this.#heldLosses.some(
+        (held) =>
+          held.instance === instance && held.time > at + 2 * (L - SAMPLE_MS) && held.time <= at + 2 * L,
+      );
+      expect(hasStopped || isCleared || isDeleted || isListed || isHeld, message).toBe(true);
     }
   }
 
@@ -327,9 +334,17 @@ export class Operations {
     const { world } = this.#service;
     for (const end = world.now + ms; world.now < end; ) {
       await world.advance(Math.min(SAMPLE_MS, end - world.now));
-      if (this.#service.instances.some(({ faults }) => faults.length > 0)) this.#faultyAt.push(world.now);
-      this.unconfirmedSkips.sampleHealth(this.#service.instances);
+      this.#sampleHealth();
       this.#watchDeletions();
     }
+  }
+
+  #sampleHealth(): void {
+    const { instances, kind, world } = this.#service;
+    if (instances.some(({ faults }) => faults.length > 0)) this.#faultyAt.push(world.now);
+    this.unconfirmedSkips.sampleHealth(instances);
+    for (const instance of instances)
+      if (kind === 'groups' && instance.heldCalls > 0 && instance.status?.hasRecentLoss)
+        this.#heldLosses.push({ instance, time: world.now });
   }
 }

@@ -18,7 +18,7 @@ interface Skip {
 const ignore = (): void => {};
 
 /**
- * Finds the skips for which the specification requires no `SCHEDULE_SKIPPED`, under "Reporting a skip". It watches
+ * Finds the skips for which the specification requires no `SCHEDULE_SKIPPED`, under "Reports of lost runs". It watches
  * only what an instance sends and receives, so a runner that overlooks a confirmation is not excused.
  */
 export class UnconfirmedSkips {
