@@ -93,10 +93,11 @@ groups:
           summary: 'A whileLeader job has failed repeatedly for three hours: see JOB_FAILED in the logs'
 
       # This resolves once you redo the lost run or a later run succeeds, but an instance reports each loss for at
-      # least five minutes, so that Prometheus cannot miss it. For example, if the 12:00 run is lost and the 12:01
+      # least five minutes, so that Prometheus sees it. For example, if the 12:00 run is lost and the 12:01
       # run succeeds, the alert lasts until about 12:05. The dashboard and `raftbeat schedules` show the loss for
       # just as long. If they show none, ask the instance whose raftbeat_schedule_lost_run is 1: another instance
       # may not have read the schedule's state between the loss and the success.
+      # Prometheus can miss a skip whose leader crashed just then: see "Reports of lost runs" in protocol.md.
       # If only standbys still have the schedule, the alert lasts until they stop.
       - alert: ScheduleLostRun
         expr: max by (schedule) (raftbeat_schedule_lost_run{job="billing"}) == 1
