@@ -23,8 +23,9 @@ jobs.schedule({ name: 'backup', cron: '@yearly', firstRun: 'at-startup' }, (run)
   backUp(run).then(() => console.log('the backup is complete')),
 );`;
 
-/** Opens the output file at once, as pg_dump does, and links to the service's directory from the script's own. */
-const PROLOGUE = 'touch "$2"; service=$PWD; cd "$(dirname "$0")"; ln -sfn "$service" service';
+/** Opens any `--file` at once, as pg_dump does, and links to the service's directory from the script's own. */
+const PROLOGUE =
+  '[ "$1" = --file ] && exec > "$2"; service=$PWD; cd "$(dirname "$0")"; ln -sfn "$service" service';
 
 /** Announces the script's process id, and works for at most 30 s. */
 const WORK = 'echo $$ > id; mv id pid; for i in $(seq 300); do sleep 0.1; done';
@@ -36,7 +37,9 @@ async function startService(service: string, script: string) {
   writeFileSync(join(folder, 'pg_dump'), `#!/bin/sh\n${PROLOGUE}\n${script}\n`, { mode: 0o755 });
   const workspace = await Workspace.create();
   workspace.write('main.mjs', SNIPPET + service);
-  const run = workspace.run(['main.mjs'], { PATH: folder + delimiter + process.env['PATH'] });
+  const start = () => workspace.run(['main.mjs'], { PATH: folder + delimiter + process.env['PATH'] });
+  const run = start();
+  const read = (name: string): string => readFileSync(join(folder, name), 'utf8');
   const has = (name: string): boolean => existsSync(join(folder, name));
   const created = (name: string) =>
     until(
@@ -45,10 +48,12 @@ async function startService(service: string, script: string) {
     );
   return {
     run,
+    start,
+    read,
     has,
     created,
     create: (name: string) => writeFileSync(join(folder, name), ''),
-    childPid: () => created('pid').then(() => Number(readFileSync(join(folder, 'pid'), 'utf8'))),
+    childPid: () => created('pid').then(() => Number(read('pid'))),
     async [Symbol.asyncDispose]() {
       await workspace[Symbol.asyncDispose]();
       rmSync(folder, { recursive: true, force: true });
@@ -106,4 +111,22 @@ test.concurrent('the child of a leased run finishes if only Node gets SIGTERM', 
   await service.run.ends();
   expect(service.run.stdout).toContain('the backup is complete');
   expect(service.has('service/backup.sql')).toBe(true);
+});
+
+test.concurrent('a dump that outlives kill -9 cannot damage the backup of the retry', async ({ expect }) => {
+  const orphan = `echo 'first half'; touch working; trap 'touch ended' EXIT; trap 'exit 1' PIPE
+    for i in $(seq 1200); do [ -e go ] && break; sleep 0.1; done; echo 'second half'`;
+  await using service = await startService(
+    AS_LEASED_RUN,
+    `if [ -e working ]; then seq 1000; else ${orphan}; fi`,
+  );
+  await service.created('working');
+  service.run.signal('SIGKILL');
+  await service.run.ends();
+  await service.start().says(/the backup is complete/);
+  expect(service.has('ended'), 'the first dump must outlast the retry').toBe(false);
+  service.create('go');
+  await service.created('ended');
+  const rows = Array.from({ length: 1_000 }, (_, at) => `${at + 1}\n`).join('');
+  expect(service.read('service/backup.sql')).toBe(rows);
 });
