@@ -43,3 +43,4 @@ await raft.whileLeader(produce, { retry: true });
 await raft.stop(); // Waits for any other job, which may still need the queue.
 await worker.close();
 await queue.close();
+process.exit(0); // A cluster worker, as under pm2, does not exit by itself.

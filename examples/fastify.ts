@@ -34,6 +34,7 @@ async function shutDown(): Promise<void> {
   // Do not move this to a preClose hook. Fastify abandons that hook after 10 s, even if a job is still running.
   await raft.stop();
   await app.close();
+  process.exit(0); // A cluster worker, as under pm2, does not exit by itself.
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 await app.listen({ host: HOST, port: Number(PORT) });

@@ -23,6 +23,7 @@ async function shutDown() {
   setTimeout(() => server.closeAllConnections(), 5_000).unref();
   await Promise.all([closed, jobs.stop()]); // a running report still needs the pool
   await pool.end();
+  process.exit(0); // a cluster worker, as under pm2, does not exit by itself
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { PRIMARY, stopWorker } from '../../support/cluster-worker.js';
 import { expectWorkingDashboard, TOKEN } from '../../support/dashboard/mounted.js';
 import { Project, splitBy } from './project.js';
 
@@ -71,6 +72,16 @@ test('on SIGTERM, next start waits for a slow run with a run lease', async () =>
   run.signal('SIGTERM');
   await run.ends();
   expect(run.output).toContain('run completed');
+});
+
+test.each([
+  ['next start', NEXT_START],
+  ['the standalone server', STANDALONE],
+])('as a cluster worker, %s ends after its job', async (_, command) => {
+  const instances = await project.startCluster(command.toSpliced(1, 0, PRIMARY), { HOSTNAME: '127.0.0.1' });
+  const [{ run }] = await splitBy(instances, /job step/);
+  await stopWorker(run, 'SIGINT');
+  expect(run.output).toMatch(/job finished.*the worker ended/s);
 });
 
 test('a route serves the dashboard, although it has its own copy of raftbeat', async () => {

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { PRIMARY, stopWorker } from '../../../support/cluster-worker.js';
 import type { Project } from '../project.js';
 import { singleNode } from './service.js';
 
@@ -85,5 +86,17 @@ export function testShutdown(project: Project, databaseUrl: () => string): void 
       'job finished',
       ...closed,
     ]);
+  });
+
+  test.each([
+    ['with shutdown hooks', 'hooks', 'SIGTERM'],
+    ['without shutdown hooks', 'no-hooks', 'SIGTERM'],
+    ["with the application's own handler", 'handler', '0'],
+  ])('a cluster worker %s ends after its jobs', async (_, mode, ending) => {
+    const env = { ...(await singleNode(project)), DATABASE_URL: databaseUrl() };
+    const run = project.start(['node', PRIMARY, 'dist/shutdown.js', mode], env);
+    await run.says(/jobs are running/);
+    expect(await stopWorker(run, 'SIGTERM'), run.output).toBe(ending);
+    expect(run.stdout).toMatch(/job finished\njob finished.*the worker ended/s);
   });
 }
