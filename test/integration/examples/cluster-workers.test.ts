@@ -56,7 +56,7 @@ const FASTIFY: Service = { ...example('fastify.ts'), ready: /job step/ };
 const SERVICES: readonly Service[] = [
   { ...example('postgres/main.mjs'), ready: /polling/, needs: 'postgres' },
   { ...example('recipes/roles.ts'), ready: /polling/, needs: 'postgres' },
-  { ...example('bullmq.ts'), ready: /processed/, needs: 'redis' },
+  { ...example('bullmq.ts'), ready: /producing.*processed/s, needs: 'redis' },
   { ...example('express.ts'), ready: /job step/ },
   FASTIFY,
   { ...example('nestjs/main.ts'), ready: /(?=.*polling).*listening/s, raisesSignal: true },
