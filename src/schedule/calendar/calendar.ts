@@ -171,7 +171,7 @@ export class Calendar {
       });
     } catch (cause) {
       const problem = `cron: cannot parse ${shortText(this.cron)}: ${reasonOf(cause)}`;
-      const advice = adviceFor(this.#plain);
+      const advice = timeZoneAdvice(this.cron) ?? adviceFor(this.#plain);
       throw new RaftError(
         'BAD_OPTION',
         advice === null ? problem : `${problem.replace(/\.$/, '')}. ${advice}`,
@@ -181,11 +181,15 @@ export class Calendar {
   }
 }
 
+/** Returns advice if an invalid expression ends in the name of a time zone, or else null. */
+function timeZoneAdvice(cron: string): string | null {
+  const lastWord = TRAILING_NAME.exec(cron)?.[1];
+  return isTimeZone(lastWord) ? `Move the time zone "${lastWord}" to the timeZone option` : null;
+}
+
 /** Returns what to write instead of an invalid expression, or null if that is unknown. */
 function adviceFor(cron: string): string | null {
   if (cron === '@reboot') return "To run a schedule at startup too, set firstRun: 'at-startup'";
-  const lastWord = TRAILING_NAME.exec(cron)?.[1];
-  if (isTimeZone(lastWord)) return `Move the time zone "${lastWord}" to the timeZone option`;
   const interval = INTERVAL_ATTEMPT.test(cron) ? "For a fixed interval, use the form '@every 90m'" : null;
   return wrappingRangeAdvice(cron) ?? interval;
 }

@@ -102,6 +102,7 @@ test.each([
   ['0 0 0 * * *', 'America/New_York'],
   ['*/5 * * * *', 'Europe/Berlin'],
   ['0 22-2 * * Monday', 'Etc/GMT+2'],
+  ['0 0 * * *', 'America/Juneau'], // contains the name of a month
   ['@daily', 'CET'],
 ])('%s followed by %s is rejected with advice on the timeZone option', (cron, zone) => {
   const create = () => new Calendar(`${cron} ${zone}\n`, 'UTC');
