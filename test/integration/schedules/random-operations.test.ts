@@ -113,14 +113,17 @@ describe.each([
     expect(planted([NO_LOSS_IN_HEALTH], check)).rejects.toThrow(/(lost|late) without a report/));
 });
 
-describe('if an outage holds the call that would store a lost run,', () => {
-  const check = () => new Operations('groups', 393_192_841).check(new AimedOutages(393_192_841));
+describe.each([393_192_841, 393_193_252])(
+  'if an outage holds the call that stores a loss (seed %d),',
+  (seed) => {
+    const check = () => new Operations('groups', seed).check(new AimedOutages(seed));
 
-  test("a host's health report may list that run late", check);
+    test("a host's health report may list that run late", check);
 
-  test("the host's metrics must still report the loss", () =>
-    expect(planted([wrong(Reports, 'hasRecentLoss', () => false)], check)).rejects.toThrow(/gave up on/));
-});
+    test("the host's metrics must still report the loss", () =>
+      expect(planted([wrong(Reports, 'hasRecentLoss', () => false)], check)).rejects.toThrow(/gave up on/));
+  },
+);
 
 test("Operations detects that a host's health report omits every lost run", async () => {
   const violation = /gave up on|skipped the/;

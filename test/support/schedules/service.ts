@@ -54,8 +54,8 @@ export class Instance {
   isDisconnected = false;
   /** While true, this instance's requests reach those records, but their replies do not come back. */
   losesReplies = false;
-  /** How many of this instance's requests or replies an outage is holding. */
-  heldCalls = 0;
+  /** The signals of the calls whose request or reply an outage is holding. */
+  readonly heldCalls: Set<AbortSignal> = new Set();
   /** The answer of a replica's `mayLead`, if the service has `usesMayLead`. */
   mayLead = true;
   /** Returns how long the next reply from the schedules' record takes. */
@@ -167,9 +167,9 @@ export class Instance {
         await this.work(ms);
         if (!isCut()) return false;
         if (!this.#service.holdsRequests) throw new Error('ECONNREFUSED');
-        this.heldCalls++;
+        this.heldCalls.add(options.signal);
         await this.#service.holdWhile(isCut);
-        this.heldCalls--;
+        this.heldCalls.delete(options.signal);
         return true;
       };
       // A request that is waiting in a driver's queue or a TCP buffer cannot be aborted.
