@@ -34,7 +34,9 @@ async function shutDown(): Promise<void> {
   // Do not move this to a preClose hook. Fastify abandons that hook after 10 s, even if a job is still running.
   await raft.stop();
   await app.close();
-  process.exit(0); // A cluster worker, as under pm2, does not exit by itself.
+  // Lets a cluster worker exit, as under pm2. process.exit() could cut off requests, because app.close() does not
+  // wait for the second address of `localhost`.
+  process.channel?.unref();
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 await app.listen({ host: HOST, port: Number(PORT) });

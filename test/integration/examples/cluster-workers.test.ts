@@ -123,30 +123,44 @@ test.concurrent('the AdonisJS setup lets the other hooks finish', async ({ expec
   expect(run.stdout).toContain('the last hook ran');
 });
 
-test.concurrent('the Fastify example finishes a request and its hooks, despite a second signal', async ({
-  expect,
-}) => {
-  const hook = `app.addHook('onClose', () => sleep(200).then(() => console.log('the hook ran')));`;
-  const code = FASTIFY.code
-    .replace("app.get('/'", `${hook} $&`)
-    .replace('await raft.stop();', "$& console.log('stopped');");
-  await using workspace = await Workspace.create();
-  const run = await startWorker(workspace, { ...FASTIFY, code });
-  const upload = request(workspace.withFreePorts('http://127.0.0.1:3000/jobs'), {
-    method: 'POST',
-    headers: { expect: '100-continue', 'content-type': 'text/plain' },
-    agent: false,
-  });
-  await once(upload, 'continue');
-  for (const pattern of [/^stopped$/m, /^stopped$.*^stopped$/ms]) {
-    run.signal('SIGINT');
-    await run.says(pattern);
-  }
-  const [response] = await once(upload.end('text'), 'response');
-  expect(response.resume().statusCode).toBe(503);
-  await run.says(/the worker ended/);
-  expect(run.stdout).toMatch(/the hook ran\n.*the worker ended with 0/s);
-});
+/** Gives `localhost` two addresses, as IPv6 does. Fastify then opens a second server, which `app.close()` does not await. */
+const TWO_ADDRESSES = `
+  import dns from 'node:dns';
+  const { lookup } = dns;
+  const all = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }));
+  dns.lookup = (name, options, done) =>
+    name === 'localhost' && options.all ? process.nextTick(done, null, all) : lookup(name.replace('localhost', '127.0.0.1'), options, done);`;
+
+test.concurrent.for(['127.0.0.1', '127.0.0.2'])(
+  'the Fastify example finishes a request to %s and its hooks, despite a second signal',
+  async (host, { expect }) => {
+    const hook = `app.addHook('onClose', () => sleep(200).then(() => console.log('the hook ran')));`;
+    const code = (TWO_ADDRESSES + FASTIFY.code)
+      .replace("HOST = '127.0.0.1'", "HOST = 'localhost'")
+      .replace("app.get('/'", `${hook} $&`)
+      .replace('await raft.stop();', "$& console.log('stopped');");
+    await using workspace = await Workspace.create();
+    const run = await startWorker(workspace, { ...FASTIFY, code });
+    const upload = request(workspace.withFreePorts(`http://${host}:3000/jobs`), {
+      method: 'POST',
+      headers: { expect: '100-continue', 'content-type': 'text/plain' },
+      agent: false,
+    });
+    await once(upload, 'continue');
+    for (const pattern of [/^stopped$/m, /^stopped$.*^stopped$/ms]) {
+      run.signal('SIGINT');
+      await run.says(pattern);
+    }
+    const responded = once(upload, 'response');
+    // Only the first server delays the hooks.
+    if (host === '127.0.0.2') await run.says(/the hook ran/);
+    upload.end('text');
+    const [response] = await responded;
+    expect(response.resume().statusCode).toBe(503);
+    await run.says(/the worker ended/);
+    expect(run.stdout).toMatch(/the hook ran\n.*the worker ended with 0/s);
+  },
+);
 
 test('every example and page that handles SIGTERM is tested as a worker', () => {
   const examples = readdirSync(join(ROOT, 'examples'), { recursive: true, encoding: 'utf8' })
