@@ -201,8 +201,8 @@ export class HostCluster {
     const transport = new TestTransport(this.network, process);
     let draws = ip.charCodeAt(0);
     // This stand-in for `Math.random` is seeded from the host's `ip`, so each host draws a different process
-    // id. The values are small, so they barely affect timing.
-    const random = (): number => ((draws++ * 7_919) % 97) / 1_000;
+    // id. The values are small, so they barely affect timing. The last term keeps a restart from repeating an id.
+    const random = (): number => ((draws++ * 7_919) % 97) / 1_000 + draws * 2 ** -40;
     const clock: Clock = process;
     const raft = new RaftHost({ ...TIMING, ip, store, transport, clock, random, ...options });
     const site: Site = { ip, raft, process, store, transport, events: [], errors: [] };

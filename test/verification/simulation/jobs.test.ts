@@ -4,7 +4,7 @@ import { FailurePolicy } from '../../../src/runtime/jobs/failure-policy.js';
 import { JobRunner } from '../../../src/runtime/jobs/job-runner.js';
 import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
 import { seedCount } from '../../support/brief.js';
-import { nodeCluster, PEER_CLUSTERS } from '../../support/jobs/clusters.js';
+import { groupCluster, nodeCluster, PEER_CLUSTERS } from '../../support/jobs/clusters.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { type Plant, planted, wrong } from '../seeded-bugs/wrong.js';
 import { JobSimulation } from './job-simulation.js';
@@ -85,4 +85,9 @@ describe.each(PEER_CLUSTERS)('the job simulation on a %s', (_, create) => {
     expect(await planted(plants, firstViolation)).toMatch(violation);
     insideJob.disable();
   });
+});
+
+test('a restarted host draws a new process id, so its peers follow it', async () => {
+  const { violations } = await new JobSimulation(groupCluster(3), 393_193_119).run();
+  expect(violations).toEqual([]);
 });
