@@ -65,6 +65,9 @@ test.each([371, 389, 742])(
 test('a deletion of the state may clear a lost run from the health report at once', () =>
   new Operations('nodes', 576_087_791).check());
 
+test('health is also read while a deploy waits for a leased run', () =>
+  new Operations('replicas', 1_196_304_462).check(new AimedOutages(1_196_304_462)));
+
 // These two seeds test the check of late runs. They have a backlog only if the wait for a run lease is doubled.
 test('the runs behind a retry that hangs are overdue only after the failover allowance', () =>
   planted([SEPARATE_WRITES], () => new Operations('replicas', 1_930_867_633).check()));

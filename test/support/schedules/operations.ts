@@ -275,7 +275,7 @@ export class Operations {
     const operation = random.pick(OPERATIONS);
     if (operation === 'deploy' || operation === 'crash') return this.#replace(target, operation);
     if (operation === 'hang') this.#hangsNext = true;
-    else if (operation === 'resign') await service.finish<unknown>(target.raft.resign()).catch(() => {});
+    else if (operation === 'resign') await this.#finish<unknown>(target.raft.resign()).catch(() => {});
     else if (operation === 'pause')
       await this.#during(
         () => (this.#hardware.chance(0.5) ? target.clock.stall() : target.clock.suspend()),
@@ -292,7 +292,7 @@ export class Operations {
     if (how === 'deploy') {
       // With a run lease, `stop()` waits for a job that hangs.
       const grace = this.#options.runLeaseMs === undefined ? [] : [instance.work(GRACE_MS)];
-      await service.finish(Promise.race([instance.process.stop(), ...grace]));
+      await this.#finish(Promise.race([instance.process.stop(), ...grace]));
     }
     service.kill(instance);
     await this.#advance(service.random.below(3_000));
@@ -321,9 +321,9 @@ export class Operations {
   async #control({ control }: Instance, operation: 'runNow' | 'delete'): Promise<void> {
     const service = this.#service;
     if (operation === 'runNow')
-      return void this.#requested.push((await service.finish(control.runNow())).getTime());
+      return void this.#requested.push((await this.#finish(control.runNow())).getTime());
     const from = service.world.now;
-    await service.finish(control.deleteState()).finally(() => {
+    await this.#finish(control.deleteState()).finally(() => {
       const lastRunMs = service.starts.at(-1)?.scheduledAt.getTime() ?? 0;
       this.#deletions.push({ from, until: service.world.now, lastRunMs });
       for (const tick of this.#requested) this.#abandoned.add(tick);
@@ -337,6 +337,17 @@ export class Operations {
       this.#sampleHealth();
       this.#watchDeletions();
     }
+  }
+
+  /** Waits for a call, which can take seconds, and keeps reading the health reports. */
+  #finish<T>(call: Promise<T>): Promise<T> {
+    const { world } = this.#service;
+    let sampledAt = world.now;
+    return this.#service.finish(call, () => {
+      if (world.now < sampledAt + SAMPLE_MS) return;
+      sampledAt = world.now;
+      this.#sampleHealth();
+    });
   }
 
   #sampleHealth(): void {

@@ -356,13 +356,17 @@ export class Service {
     return this.world.advance(seconds * 1_000 - this.world.now);
   }
 
-  /** Advances time until `promise` settles. */
-  async finish<T>(promise: Promise<T>): Promise<T> {
+  /** Advances time until `promise` settles. It calls `onStep` after each step. */
+  async finish<T>(promise: Promise<T>, onStep = (): void => {}): Promise<T> {
     let isSettled = false;
     void Promise.allSettled([promise]).then(() => {
       isSettled = true;
     });
-    if (!(await this.world.until(() => isSettled, 30 * this.leaderTimeoutMs)))
+    const step = (): boolean => {
+      onStep();
+      return isSettled;
+    };
+    if (!(await this.world.until(step, 30 * this.leaderTimeoutMs)))
       throw new Error('the call did not settle');
     return promise;
   }
