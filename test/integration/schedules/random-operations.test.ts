@@ -89,6 +89,9 @@ test('a claim whose reply is lost in a long outage is given back', () =>
 test('a handover may time out while an outage still holds a write', () =>
   new LongRuns('nodes', 61).check(new AimedOutages(61)));
 
+test('a schedule that is reloaded during a run may warn from its copy of the state while the record hangs', () =>
+  new LongRuns('nodes', 1_196_304_800).check(new AimedOutages(1_196_304_800, { hasOneWay: true })));
+
 test('ten cancels in a row may come too late or during an outage', () =>
   new Cancels('nodes', 439_882_605).check());
 

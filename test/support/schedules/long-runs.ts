@@ -1,3 +1,4 @@
+import type { RaftNode } from 'raftbeat';
 import { type RaftGroup, RaftHost } from 'raftbeat/host';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
@@ -74,6 +75,8 @@ export class LongRuns {
   readonly #claimants = new Map<string, Instance>();
   /** When each outage that held requests ended. */
   readonly #holdsEndedAt: number[] = [];
+  /** The warnings that a reloaded schedule gave while an outage kept its copy of the state from being updated. */
+  readonly #staleWarnings: Pick<Problem, 'instance' | 'at'>[] = [];
   readonly #timeline: string[] = [];
   readonly #violations: string[] = [];
   /** The earliest time for another outage or pause. Two in a row would amount to a longer one. */
@@ -190,7 +193,7 @@ export class LongRuns {
   }
 
   /** Only an attempt that has not started may be overdue, and only a crash may interrupt one that has. */
-  #isFalseAlarm({ code, message, at }: Problem): boolean {
+  #isFalseAlarm({ code, message, at, instance }: Problem): boolean {
     const dueMs = Date.parse(message.match(/\S+Z/)?.[0] ?? '');
     const starts = this.#service.starts.filter(({ scheduledAt }) => scheduledAt.getTime() === dueMs);
     // The interruption of a run's last attempt is reported as `JOB_FAILED`.
@@ -211,6 +214,7 @@ export class LongRuns {
       // A follower learns of a start only at its next successful read.
       const known = starts.findLast((start) => start.at < at - 2 * L);
       if (known === undefined || message.includes('cannot read its state')) return false;
+      if (this.#staleWarnings.some((stale) => stale.instance === instance && stale.at === at)) return false;
       const isRetryLate = ({ scheduledAtMs, attempt, retryAtMs }: Run): boolean =>
         scheduledAtMs === dueMs &&
         attempt === known.attempt &&
@@ -243,7 +247,18 @@ export class LongRuns {
     const controller = new AbortController();
     this.#controllers.get(instance)?.abort();
     this.#controllers.set(instance, controller);
+    if (this.#running?.instance === instance) this.#watchReload(this.#running);
     void instance.add({ ...this.#options, signal: controller.signal }, this.#job);
+  }
+
+  /** A schedule that is reloaded during `call` does not read the state until that call's result is stored. */
+  #watchReload(call: Call): void {
+    const { instance } = call;
+    (instance.process as RaftNode).on('warning', () => {
+      const isLatest = this.#calls.findLast((other) => other.instance === instance) === call;
+      if (isLatest && instance.hasHeldCall)
+        this.#staleWarnings.push({ instance, at: this.#service.world.now });
+    });
   }
 
   readonly #job: Job = async ({ scheduledAt, attempt, signal }, instance) => {

@@ -354,9 +354,8 @@ export class Operations {
     const { instances, kind, world } = this.#service;
     if (instances.some(({ faults }) => faults.length > 0)) this.#faultyAt.push(world.now);
     this.unconfirmedSkips.sampleHealth(instances);
-    for (const instance of kind === 'groups' ? instances : []) {
-      const isWaiting = [...instance.heldCalls].some((signal) => !signal.aborted);
-      if (isWaiting && instance.status?.hasRecentLoss) this.#heldLosses.push({ instance, time: world.now });
-    }
+    for (const instance of instances)
+      if (kind === 'groups' && instance.hasHeldCall && instance.status?.hasRecentLoss)
+        this.#heldLosses.push({ instance, time: world.now });
   }
 }

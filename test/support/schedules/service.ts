@@ -54,8 +54,6 @@ export class Instance {
   isDisconnected = false;
   /** While true, this instance's requests reach those records, but their replies do not come back. */
   losesReplies = false;
-  /** The signals of the calls whose request or reply an outage is holding. */
-  readonly heldCalls: Set<AbortSignal> = new Set();
   /** The answer of a replica's `mayLead`, if the service has `usesMayLead`. */
   mayLead = true;
   /** Returns how long the next reply from the schedules' record takes. */
@@ -68,6 +66,8 @@ export class Instance {
   /** When this instance got a reason to store a result: a call of the job ended, or it was elected. */
   readonly storeReasonsAt: number[] = [];
   readonly #service: Service;
+  /** The signals of the calls whose request or reply an outage is holding. */
+  readonly #heldCalls = new Set<AbortSignal>();
 
   constructor(service: Service, ip: string) {
     this.#service = service;
@@ -90,6 +90,11 @@ export class Instance {
 
   get faults(): readonly JobFault[] {
     return this.process.metrics().health.jobFaults;
+  }
+
+  /** Whether an outage holds a call to a record that has not timed out yet. */
+  get hasHeldCall(): boolean {
+    return [...this.#heldCalls].some((signal) => !signal.aborted);
   }
 
   get status(): ScheduleStatus {
@@ -167,9 +172,9 @@ export class Instance {
         await this.work(ms);
         if (!isCut()) return false;
         if (!this.#service.holdsRequests) throw new Error('ECONNREFUSED');
-        this.heldCalls.add(options.signal);
+        this.#heldCalls.add(options.signal);
         await this.#service.holdWhile(isCut);
-        this.heldCalls.delete(options.signal);
+        this.#heldCalls.delete(options.signal);
         return true;
       };
       // A request that is waiting in a driver's queue or a TCP buffer cannot be aborted.
