@@ -26,6 +26,7 @@ export const RELEASED = [
   '1.0.0-rc.7',
   '1.0.0-rc.8',
   '1.0.0-rc.9',
+  '1.0.0-rc.10',
 ] as const;
 export type Release = (typeof RELEASED)[number];
 
