@@ -404,6 +404,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     return new HealthMonitor(this.#options, {
       kind: 'host',
       members: () => this.#options.members.members,
+      hasDurableStore: this.#options.store.durable,
       awaited: () => (this.#driver === null ? [] : awaitedVotersOf(this.#driver)),
       health: () => hostHealthOf(this.#state),
       warn: (warning) => this.emit('warning', warning),

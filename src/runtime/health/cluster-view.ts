@@ -3,6 +3,7 @@ import type { JobFault } from '../../wire/metrics-reply.js';
 import type { LinkDoubt } from './bus-link.js';
 import type { MemberStatus } from './member-status.js';
 import type { PendingHandover } from './waits.js';
+import { SLOW_STORE_CAUSES } from './warnings.js';
 
 /** The cluster as one node or host sees it. */
 export interface ClusterView {
@@ -59,7 +60,7 @@ export function describeHungStore({ self, storePendingMs, leaderTimeoutMs }: Hea
   const ms = Math.floor(storePendingMs ?? 0);
   return ms < leaderTimeoutMs
     ? null
-    : `The store of ${self.ip} has not completed a save for ${ms} ms: check its disk`;
+    : `The store of ${self.ip} has not completed a save for ${ms} ms: check ${SLOW_STORE_CAUSES}`;
 }
 
 export interface Votes {

@@ -9,13 +9,13 @@ import type { Clock } from '../clock.js';
 const TURNS_PER_RENEWAL = 8;
 
 /** Delays up to this length are ignored as timer jitter. Windows timers have a resolution of 16 ms. */
-const JITTER_MS = 20;
+export const JITTER_MS = 20;
 
 /**
  * The minimum time between two similar warnings. It is also how long a detected delay stays in the health
  * report.
  */
-const QUIET_MS = 60_000;
+export const QUIET_MS = 60_000;
 
 /**
  * Detects event loop delay that threatens a lease: one long block, or many slow iterations.

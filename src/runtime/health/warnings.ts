@@ -82,7 +82,10 @@ export interface RaftWarning {
    *   replica's Kubernetes Lease.
    * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an
    *   unexpanded variable. Or the member list looks incomplete, or `runLeaseMs` is below two election timeouts.
-   *   Or a transport, dashboard or metrics exporter is probably set up incorrectly.
+   *   Or a transport, dashboard or metrics exporter is probably set up incorrectly. Or, in production,
+   *   `RAFTBEAT_DATA_DIR` is not set and the store is empty.
+   * - `THREAD_POOL_DELAY`: tasks wait so long in Node's thread pool that the saves of a durable store endanger
+   *   elections. The warning appears at most once a minute.
    * - `UNKNOWN_OPTION`: a member field, an environment variable or a schedule's option is ignored,
    *   probably because it is misspelled. For the options of transports, discovery and method calls, this is a
    *   Node.js process warning instead of an event.
@@ -135,6 +138,7 @@ export interface RaftWarning {
     | 'STOP_DELAYED'
     | 'STRANGER'
     | 'SUSPICIOUS_VALUE'
+    | 'THREAD_POOL_DELAY'
     | 'UNKNOWN_OPTION'
     | 'VOLATILE_REGISTRY';
   readonly message: string;
@@ -143,6 +147,9 @@ export interface RaftWarning {
 export const NACOS_RULES: string =
   'the Nacos rules allow split brain: there can be two leaders for minutes. Once the last Nacos server has left the cluster, ' +
   "stop all nodes and restart them without `rules: 'nacos'`";
+
+/** What to check if a call to a store does not return. */
+export const SLOW_STORE_CAUSES: string = "the disk, and whether other work fills Node's thread pool";
 
 export function emptyStoreText(ip: string, needsOperator: boolean): string {
   const isLost = needsOperator

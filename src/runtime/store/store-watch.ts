@@ -1,4 +1,5 @@
 import type { Clock } from '../clock.js';
+import { SLOW_STORE_CAUSES } from '../health/warnings.js';
 import { WARN_AFTER_MS } from '../stop-transport.js';
 
 type Method = 'open' | 'save' | 'close';
@@ -67,7 +68,7 @@ export class StoreWatch {
       const warn = this.#warn;
       this.#warn = null;
       warn?.(
-        `the store's ${call.method}() has not returned after ${WARN_AFTER_MS} ms, and the shutdown is waiting for it. Check the disk`,
+        `the store's ${call.method}() has not returned after ${WARN_AFTER_MS} ms, and the shutdown is waiting for it. Check ${SLOW_STORE_CAUSES}`,
       );
     }, WARN_AFTER_MS);
   }

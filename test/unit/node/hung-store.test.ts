@@ -61,7 +61,9 @@ describe.each([
     expect([told, follower.raft.leader]).toEqual([[null], null]);
     expect(follower.service.metrics().health).toMatchObject({
       ok: false,
-      text: expect.stringMatching(`The store of ${follower.ip} has not completed a save for 100\\d ms`),
+      text: expect.stringMatching(
+        `The store of ${follower.ip} has not completed a save for 100\\d ms: check the disk.*thread pool`,
+      ),
     });
   });
 
@@ -103,7 +105,10 @@ describe.each([
     expect(warnings).toEqual([]);
     await cluster.advance(10_000);
     expect(warnings).toEqual([
-      { code: 'STOP_DELAYED', message: expect.stringContaining("the store's save() has not returned") },
+      {
+        code: 'STOP_DELAYED',
+        message: expect.stringMatching(/the store's save\(\) has not returned.*disk.*thread pool/),
+      },
     ]);
     closing.open();
     expect(await outcome(stopped)).toBe('resolved');

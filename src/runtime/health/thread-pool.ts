@@ -1,0 +1,136 @@
+// A file store's calls wait in libuv's thread pool, behind the service's own work. raftbeat only warns of that,
+// because both ways around the pool are worse. Synchronous calls would block the service on a stalled volume. A
+// worker thread costs every node 10 MB, leaks a thread per Jest file and bypasses mocks of `fs`. In that thread, a
+// stalled sync also delays the lock's heartbeat, which can lose an acknowledged write.
+import type { Timing } from '../../core/timing.js';
+import type { Clock } from '../clock.js';
+import { JITTER_MS, QUIET_MS } from './event-loop.js';
+
+/** A task may wait this part of the election timeout. Each save of an election makes up to nine calls in a row. */
+const TOLERATED_SHARE = 1 / 25;
+
+/** Shorter election timeouts are sampled like this one, which limits idle CPU and ignores short bursts. */
+const MIN_SAMPLING_SCALE_MS = 5_000;
+
+/** What the monitor needs from the platform. */
+export interface ThreadPool {
+  /** Runs a trivial task in the pool. */
+  runTask(): Promise<unknown>;
+  /** Monotonic time in ms, from a source that fake timers leave alone. */
+  realNow(): number;
+}
+
+interface Platform {
+  readonly crypto?: { readonly subtle?: { digest(algorithm: string, data: Uint8Array): Promise<unknown> } };
+  readonly process?: { uptime?(): number };
+}
+
+/** Returns null on a platform that has no such pool, such as a browser. */
+export function findThreadPool({ crypto, process }: Platform = globalThis as Platform): ThreadPool | null {
+  const subtle = crypto?.subtle;
+  const uptime = process?.uptime?.bind(process);
+  if (subtle === undefined || uptime === undefined) return null;
+  const data = new Uint8Array(1);
+  return {
+    // A file call would blame the pool for a slow disk, and tracers would record it as a span.
+    runTask: async () => subtle.digest('SHA-256', data),
+    realNow: () => 1_000 * uptime(),
+  };
+}
+
+/** A series of tasks, each of which is submitted when the previous one has ended. */
+interface Sample {
+  /** How many timer ticks have found one of the tasks still waiting. */
+  ticks: number;
+  /** The longest wait of a task that has ended. */
+  readonly longestMs: number;
+}
+
+interface Task {
+  readonly submittedAt: number;
+  hasEnded: boolean;
+}
+
+/**
+ * Detects a queue in the thread pool that would slow the store's saves enough to endanger an election.
+ *
+ * A sample ends with its first quick task, so an idle pool gets one task per interval. The monitor warns if the
+ * tasks stay slow for half an election timeout. It counts timer ticks instead of elapsed time, which would blame
+ * the pool for a paused process or a slow event loop.
+ */
+export class ThreadPoolMonitor {
+  readonly #clock: Clock;
+  readonly #pool: ThreadPool;
+  readonly #warn: (message: string) => void;
+  readonly #intervalMs: number;
+  /** A task that ends before its first tick is quick. */
+  readonly #tickMs: number;
+  readonly #ticksToWarn: number;
+  #cancel: () => void = () => {};
+  #isStopped = false;
+  #warnedAt = -Infinity;
+
+  constructor(clock: Clock, pool: ThreadPool, { leaderTimeoutMs }: Timing, warn: (message: string) => void) {
+    this.#clock = clock;
+    this.#pool = pool;
+    this.#warn = warn;
+    const scaleMs = Math.max(leaderTimeoutMs, MIN_SAMPLING_SCALE_MS);
+    // The interval and the ticks add up to less than the timeout, after which a full pool can cost a scheduled run.
+    this.#intervalMs = Math.ceil(0.4 * scaleMs);
+    this.#tickMs = Math.max(JITTER_MS, Math.ceil(TOLERATED_SHARE * leaderTimeoutMs));
+    this.#ticksToWarn = Math.floor((0.5 * scaleMs) / this.#tickMs);
+    this.#scheduleSample();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancel();
+  }
+
+  #scheduleSample(): void {
+    const begin = (): void => void this.#timeTask({ ticks: 0, longestMs: 0 });
+    this.#cancel = this.#clock.setTimer(begin, this.#intervalMs);
+  }
+
+  async #timeTask(sample: Sample): Promise<void> {
+    const earlierTicks = sample.ticks;
+    const task: Task = { submittedAt: this.#clock.now(), hasEnded: false };
+    this.#scheduleTick(sample, task);
+    // Only the wait matters, and a failed task must not end the process.
+    await this.#pool.runTask().catch(() => {});
+    task.hasEnded = true;
+    if (this.#isStopped) return;
+    this.#cancel();
+    const wasSlow = sample.ticks > earlierTicks;
+    if (wasSlow && sample.ticks < this.#ticksToWarn)
+      void this.#timeTask({ ticks: sample.ticks, longestMs: this.#longestWaitMs(sample, task) });
+    else this.#scheduleSample();
+  }
+
+  #scheduleTick(sample: Sample, task: Task): void {
+    const scheduledAt = this.#pool.realNow();
+    const tick = (): void => {
+      // Fake timers fire without giving the task any time to run.
+      const isFake = this.#pool.realNow() - scheduledAt < this.#tickMs / 2;
+      if (this.#isStopped || task.hasEnded || isFake) return;
+      this.#scheduleTick(sample, task);
+      if (++sample.ticks >= this.#ticksToWarn) this.#report(this.#longestWaitMs(sample, task));
+    };
+    // After a blocked event loop, the timer fires before the result of a task that ended long ago is read.
+    this.#cancel = this.#clock.setTimer(() => this.#clock.afterMail(tick), this.#tickMs);
+  }
+
+  #longestWaitMs(sample: Sample, task: Task): number {
+    return Math.max(sample.longestMs, Math.round(this.#clock.now() - task.submittedAt));
+  }
+
+  #report(waitMs: number): void {
+    const now = this.#clock.now();
+    if (now - this.#warnedAt < QUIET_MS) return;
+    this.#warnedAt = now;
+    this.#warn(
+      `Node's thread pool is busy, and a task has waited ${waitMs} ms for a thread. A file store's saves wait there too, which can delay or prevent elections ` +
+        'and skip or repeat scheduled runs that use the registry. Limit how many sharp, bcrypt, zlib or file tasks run at once, or start Node with UV_THREADPOOL_SIZE above that number',
+    );
+  }
+}

@@ -1,0 +1,110 @@
+// Checks who emits THREAD_POOL_DELAY. `integration/processes/thread-pool.test.ts` fills a real pool.
+import { MemoryGroupStore, MemoryNetwork, MemoryStore, RaftNode, type RaftWarning } from 'raftbeat';
+import { RaftHost } from 'raftbeat/host';
+import { Replica } from 'raftbeat/replicas';
+import { MemoryRecord } from 'raftbeat/testing';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { cleanups } from '../../../support/cleanups.js';
+import { A, B, C } from '../../../support/constants.js';
+import { fakeTimers } from '../../../support/fake-timers.js';
+
+beforeEach(() => fakeTimers());
+afterEach(() => void vi.restoreAllMocks());
+
+const holdTasks = () => vi.spyOn(crypto.subtle, 'digest').mockReturnValue(new Promise(() => {}));
+
+/** Keeps the monitor's task waiting, and makes the fake timers pass for real ones. */
+function fillPool() {
+  vi.spyOn(process, 'uptime').mockImplementation(() => performance.now() / 1_000);
+  return holdTasks();
+}
+
+async function start(raft: RaftNode | RaftHost | Replica): Promise<void> {
+  cleanups.push(() => Promise.all([raft.stop(), vi.advanceTimersByTimeAsync(20_000)]));
+  await raft.start();
+}
+
+function poolWarningsOf(raft: RaftNode | RaftHost | Replica): RaftWarning[] {
+  const warnings: RaftWarning[] = [];
+  (raft as RaftNode).on(
+    'warning',
+    (warning) => warning.code === 'THREAD_POOL_DELAY' && warnings.push(warning),
+  );
+  return warnings;
+}
+
+function createNode(options: { ip: string }, durable: boolean) {
+  return new RaftNode({ ...options, store: Object.assign(new MemoryStore(), { durable }) });
+}
+
+function createHost(options: { ip: string }, durable: boolean) {
+  const host = new RaftHost({ ...options, store: Object.assign(new MemoryGroupStore(), { durable }) });
+  for (const name of ['eu', 'us']) host.group(name);
+  return host;
+}
+
+describe.each([
+  ['RaftNode', createNode],
+  ['RaftHost', createHost],
+])('%s', (_, create) => {
+  test.each([
+    [true, 1],
+    [false, 0],
+  ])(
+    'the leader and the followers each keep one task in a full pool (durable store: %s)',
+    async (durable, count) => {
+      const digest = fillPool();
+      const network = new MemoryNetwork();
+      const members = [A, B, C];
+      const options = members.map((ip) => ({ ip, members, transport: network.transport() }));
+      const all = options.map((each) => create(each, durable));
+      const warnings = all.map(poolWarningsOf);
+      await Promise.all(all.map(start));
+      await vi.advanceTimersByTimeAsync(5_000);
+      expect(all.map((raft) => raft.metrics().health.ok)).toEqual([true, true, true]);
+      expect(warnings.map(({ length }) => length)).toEqual([count, count, count]);
+      expect(digest).toHaveBeenCalledTimes(3 * count);
+    },
+  );
+
+  test('prints THREAD_POOL_DELAY if nothing listens', async () => {
+    const stderr = vi.spyOn(console, 'error').mockImplementation(() => {});
+    fillPool();
+    await start(create({ ip: A }, true));
+    await vi.advanceTimersByTimeAsync(5_000);
+    expect(stderr.mock.calls).toEqual([[expect.stringMatching(/THREAD_POOL_DELAY: .*UV_THREADPOOL_SIZE/)]]);
+  });
+
+  test.each(['advanceTimersByTime', 'advanceTimersByTimeAsync'] as const)(
+    'does not blame the pool after vi.%s',
+    async (advance) => {
+      const digest = holdTasks();
+      const raft = create({ ip: A }, true);
+      const warnings = poolWarningsOf(raft);
+      await start(raft);
+      await vi[advance](60_000);
+      expect(digest).toHaveBeenCalledOnce();
+      expect(warnings).toEqual([]);
+    },
+  );
+
+  test('leaves no timer after stop(), although its task is still waiting', async () => {
+    const digest = fillPool();
+    const raft = create({ ip: A }, true);
+    await raft.start();
+    await vi.advanceTimersByTimeAsync(3_000);
+    await raft.stop();
+    expect(digest).toHaveBeenCalledOnce();
+    expect(vi.getTimerCount()).toBe(0);
+  });
+});
+
+test('a replica does not sample the pool', async () => {
+  const digest = fillPool();
+  const raft = new Replica({ record: new MemoryRecord() });
+  const warnings = poolWarningsOf(raft);
+  await start(raft);
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect({ isLeader: raft.isLeader(), warnings }).toEqual({ isLeader: true, warnings: [] });
+  expect(digest).not.toHaveBeenCalled();
+});
