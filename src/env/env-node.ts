@@ -1,5 +1,6 @@
+import type { EventEmitter } from 'eventemitter3';
 import { RaftError } from '../core/errors.js';
-import { RaftNode } from '../node/node.js';
+import { RaftNode, type RaftNodeEvents } from '../node/node.js';
 import { type Clock, systemClock } from '../runtime/clock.js';
 import { notRunning } from '../runtime/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
@@ -16,6 +17,7 @@ const POLL_MS = 100;
  */
 export class EnvNode extends RaftNode {
   readonly #warnings: RaftWarning[];
+  #emptyStoreWarning: RaftWarning | null;
   readonly #clock: Clock;
   readonly #wait: Wait | null;
   /**
@@ -24,9 +26,10 @@ export class EnvNode extends RaftNode {
    */
   #stops = 0;
 
-  constructor({ options, warnings }: Settings, wait: Wait | null) {
+  constructor({ options, warnings, emptyStoreWarning }: Settings, wait: Wait | null) {
     super(options);
     this.#warnings = [...warnings];
+    this.#emptyStoreWarning = emptyStoreWarning;
     this.#clock = options.clock ?? systemClock;
     this.#wait = wait;
   }
@@ -53,6 +56,23 @@ export class EnvNode extends RaftNode {
   override stop(options: StopArgument = null): Promise<void> {
     this.#stops++;
     return super.stop(options);
+  }
+
+  // A listener could watch for `EMPTY_STORE` too, but it would keep every warning from reaching stderr.
+  override emit<Name extends EventEmitter.EventNames<RaftNodeEvents>>(
+    name: Name,
+    ...args: Parameters<EventEmitter.EventListener<RaftNodeEvents, Name>>
+  ): boolean {
+    const hasListeners = super.emit(name, ...args);
+    if (name === 'warning' && (args[0] as RaftWarning | undefined)?.code === 'EMPTY_STORE')
+      this.#onEmptyStore();
+    return hasListeners;
+  }
+
+  #onEmptyStore(): void {
+    const warning = this.#emptyStoreWarning;
+    this.#emptyStoreWarning = null;
+    if (warning !== null) this.emit('warning', warning);
   }
 }
 

@@ -24,7 +24,7 @@ export type { EnvOptions } from './options.js';
  * - `RAFTBEAT_ADDRESS`: this node's address in that list. By default it is found by host name, IP address and
  *   `NODE_APP_INSTANCE`.
  * - `RAFTBEAT_SECRET`, `RAFTBEAT_SECRET_FILE` or `RAFTBEAT_SECRETS` (a JSON array): required beyond loopback.
- * - `RAFTBEAT_DATA_DIR`: a directory that survives restarts. The default is `.raftbeat`.
+ * - `RAFTBEAT_DATA_DIR`: a directory that survives restarts and deploys. The default is `.raftbeat`.
  * - `RAFTBEAT_BIND`: the host, port or both to listen on, if they differ from the address.
  * - `RAFTBEAT_TIMEOUT_MS`: the election timeout. The default is 5000.
  *

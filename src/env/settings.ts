@@ -10,7 +10,7 @@ import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import { FileStore } from '../stores/file/file.js';
 import { findOwnAddress, memberWithoutScheme, withoutScheme } from './address.js';
-import { dataDirectoryWarnings, memberListWarnings } from './mistakes.js';
+import { dataDirectoryWarnings, defaultDirectoryWarning, memberListWarnings } from './mistakes.js';
 import type { EnvOptions } from './options.js';
 import { type Environment, idOf, parseDuration, parseMembers } from './parse.js';
 import { newTransport, ownTransportWarnings } from './transport.js';
@@ -21,10 +21,14 @@ type Members = readonly (string | Member)[];
 export interface Settings {
   readonly options: WithAnyLogger<RaftNodeOptions>;
   readonly warnings: readonly RaftWarning[];
+  /** The warning to emit if the store turns out to be empty. */
+  readonly emptyStoreWarning: RaftWarning | null;
 }
 
 /** The id of a single node that has no address, and therefore opens no port. */
 const SINGLE_NODE_ID = 'local';
+
+const DEFAULT_DIRECTORY = '.raftbeat';
 
 const ENV_FILE_REMEDY = 'If the list is in a .env file, start Node with --env-file=.env (see frameworks.md)';
 
@@ -47,7 +51,8 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
   const isPlainName = typeof given.ip === 'string' && !given.ip.includes(':') && !http?.address;
   const needsPort = address !== undefined && !(isAlone && isPlainName);
   const created = !given.transport && needsPort ? newTransport(env, envOptions, ip, ids) : null;
-  const directory = readDataDirectory(env);
+  const chosenDirectory = readDataDirectory(env);
+  const directory = chosenDirectory ?? DEFAULT_DIRECTORY;
   const hasTimeout = given.leaderTimeoutMs !== undefined || given.preset !== undefined;
   const timeout = hasTimeout ? undefined : readVariable(env, 'RAFTBEAT_TIMEOUT_MS');
   const options: WithAnyLogger<RaftNodeOptions> = {
@@ -66,7 +71,8 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
     ...(given.members ? [] : memberListWarnings(env)),
     ...(members === undefined ? [SINGLE_NODE] : []),
   ];
-  return { options, warnings };
+  const mayLoseStore = isProduction(env) && chosenDirectory === undefined && !given.store;
+  return { options, warnings, emptyStoreWarning: mayLoseStore ? defaultDirectoryWarning(directory) : null };
 }
 
 /**
@@ -81,11 +87,15 @@ function readMembers(env: Environment, canJoin: boolean): Members | undefined {
   const repeated = ids.find((id, at) => keys.indexOf(nodeIdKey(id)) !== at);
   if (repeated !== undefined) throw new RaftError('BAD_OPTION', `RAFTBEAT_MEMBERS lists "${repeated}" twice`);
   if (members.length > 0 || (canJoin && text.startsWith('['))) return members;
-  if (!/^\W*production\W*$/i.test(env['NODE_ENV'] ?? '')) return undefined;
+  if (!isProduction(env)) return undefined;
   throw new RaftError(
     'BAD_OPTION',
     `RAFTBEAT_MEMBERS is required in process.env when NODE_ENV is production: without it, every instance would be a leader. List all instances as host:port, separated by commas. ${ENV_FILE_REMEDY}`,
   );
+}
+
+function isProduction(env: Environment): boolean {
+  return /^\W*production\W*$/i.test(env['NODE_ENV'] ?? '');
 }
 
 function readAddress(env: Environment, members: Members | undefined): string | undefined {
@@ -97,9 +107,9 @@ function readAddress(env: Environment, members: Members | undefined): string | u
   throw new RaftError('BAD_OPTION', 'RAFTBEAT_ADDRESS is required for a node that joins a running cluster');
 }
 
-function readDataDirectory(env: Environment): string {
+function readDataDirectory(env: Environment): string | undefined {
   // Expand `~` here, because a value from a .env file or a systemd unit does not pass through a shell.
-  return readVariable(env, 'RAFTBEAT_DATA_DIR')?.replace(/^~(?=$|[/\\])/, () => homedir()) ?? '.raftbeat';
+  return readVariable(env, 'RAFTBEAT_DATA_DIR')?.replace(/^~(?=$|[/\\])/, () => homedir());
 }
 
 /**
