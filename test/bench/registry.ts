@@ -1,16 +1,14 @@
 // Compares the write performance of three-node raftbeat and etcd clusters on the same disk, with all nodes up
 // and with a follower down. With --datums N, measures follower catch-up with N keys instead.
 // With --against TARBALL, a lone writer also runs on that release, such as one in test/compat/upgrades.
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { directoryOfRun, limitRun } from './bounds.js';
 import { version } from './etcd.js';
 import { large } from './registry/large.js';
 import { rounds, summary } from './registry/rounds.js';
+import { unpack } from './release.js';
 import { Machine } from './report.js';
 
 const { values } = parseArgs({
@@ -41,12 +39,4 @@ async function compared(): Promise<object> {
   const table = summary(samples);
   console.table(table);
   return { etcd: version(), seconds, table, samples };
-}
-
-/** Unpacks a release beside this program's bundle, where it finds its dependencies, and returns its folder. */
-function unpack(tarball: string): string {
-  const folder = mkdtempSync(fileURLToPath(new URL('release-', import.meta.url)));
-  process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
-  execFileSync('tar', ['-xzf', tarball, '-C', folder]);
-  return join(folder, 'package');
 }

@@ -45,6 +45,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     needs: [ETCD, ['ss', 'iproute2']],
     short: ['--seconds', '4', '--warm-up', '2', '--sizes', '3'],
   },
+  idle: { programs: ['idle'], needs: [], short: ['--clusters', '1', '--warm-up', '1', '--seconds', '2'] },
   large: {
     programs: ['large', 'large/peers'],
     needs: [],
@@ -96,6 +97,12 @@ const PARTS: Readonly<Record<string, Part>> = {
     needs: [POSTGRES],
     needsRecordServers: true,
     short: ['--seconds', '3', '--steps', '500'],
+  },
+  'thread-pool': {
+    programs: ['thread-pool', 'thread-pool/service'],
+    needs: [POSTGRES],
+    needsRecordServers: true,
+    short: ['--waits', '250', '--seconds', '6', '--trials', '1'],
   },
   failover: {
     programs: ['failover', ...MEMBERS],
