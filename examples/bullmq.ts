@@ -43,4 +43,4 @@ await raft.whileLeader(produce, { retry: true });
 await raft.stop(); // Waits for any other job, which may still need the queue.
 await worker.close();
 await queue.close();
-process.exit(0); // A cluster worker, as under pm2, does not exit by itself.
+process.channel?.unref(); // Lets a pm2 cluster worker exit when its other work has ended.

@@ -23,7 +23,7 @@ async function shutDown() {
   setTimeout(() => server.closeAllConnections(), 5_000).unref();
   await Promise.all([closed, jobs.stop()]); // a running report still needs the pool
   await pool.end();
-  process.exit(0); // a cluster worker, as under pm2, does not exit by itself
+  process.channel?.unref(); // lets a pm2 cluster worker exit when its other work has ended
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 

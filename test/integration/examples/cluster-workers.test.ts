@@ -53,10 +53,34 @@ const ADONIS: Service = {
 
 const FASTIFY: Service = { ...example('fastify.ts'), ready: /job step/ };
 
+const TUTORIAL: Service = { ...example('postgres/main.mjs'), ready: /polling/, needs: 'postgres' };
+const BULLMQ: Service = { ...example('bullmq.ts'), ready: /producing.*processed/s, needs: 'redis' };
+
+/** Like SvelteKit and React Router, this only closes its server on a signal. */
+const withClosingServer = (startup: string) => `
+  import { createServer } from 'node:http';
+  ${fragmentOf('src/docs/frameworks.md', "process.on('SIGINT'")}
+  ${startup}
+  const server = createServer().listen(3000, '127.0.0.1', () => console.log('listening'));
+  process.on('SIGINT', () => server.close());`;
+
+/** Its idle connections would never time out. */
+const SCHEDULE_ON_POOL = `
+  import pg from 'pg';
+  import { startJobs } from 'raftbeat/jobs';
+  import { inPostgres } from 'raftbeat/replicas';
+  const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL, idleTimeoutMillis: 0, allowExitOnIdle: true });
+  const jobs = await startJobs({ record: inPostgres(pool, 'billing', { schema: 'public' }) });
+  jobs.schedule({ name: 'report', cron: '* * * * * *' }, async () => {
+    console.log('the run began');
+    await pool.query('SELECT pg_sleep(1)');
+    console.log('the run ended');
+  });`;
+
 const SERVICES: readonly Service[] = [
-  { ...example('postgres/main.mjs'), ready: /polling/, needs: 'postgres' },
+  TUTORIAL,
   { ...example('recipes/roles.ts'), ready: /polling/, needs: 'postgres' },
-  { ...example('bullmq.ts'), ready: /producing.*processed/s, needs: 'redis' },
+  BULLMQ,
   { ...example('express.ts'), ready: /job step/ },
   FASTIFY,
   { ...example('nestjs/main.ts'), ready: /(?=.*polling).*listening/s, raisesSignal: true },
@@ -121,6 +145,55 @@ test.concurrent('the AdonisJS setup lets the other hooks finish', async ({ expec
   const run = await startWorker(workspace, ADONIS);
   await stopWorker(run, 'SIGINT');
   expect(run.stdout).toContain('the last hook ran');
+});
+
+test.concurrent.for([TUTORIAL, BULLMQ])('$path lets other work finish', async (service, { expect, skip }) => {
+  skip(lacksServer(service));
+  // The work outlasts the handler, whose last step closes the pool or the queue.
+  const work = "globalThis.setTimeout(() => console.log('the mail was sent'), 200);";
+  const code = service.code.replace(/await (pool\.end|queue\.close)\(\);/, `$& ${work}`);
+  await using workspace = await Workspace.create();
+  const run = await startWorker(workspace, { ...service, code });
+  expect(await stopWorker(run, 'SIGINT')).toBe('0');
+  expect(run.stdout).toContain('the mail was sent');
+});
+
+test.concurrent.for<Service & { name: string; last: string }>([
+  {
+    name: 'finishes its run',
+    path: 'src/docs/frameworks.md',
+    code: withClosingServer(SCHEDULE_ON_POOL),
+    ready: /the run began/,
+    needs: 'postgres',
+    last: 'the run ended',
+  },
+  {
+    name: 'skips raftbeat',
+    path: 'src/docs/frameworks.md',
+    code: withClosingServer(''),
+    ready: /listening/,
+    last: 'listening',
+  },
+])(
+  'with the line for SvelteKit and React Router, a worker that $name exits',
+  async (service, { expect, skip }) => {
+    skip(lacksServer(service));
+    await using workspace = await Workspace.create();
+    const run = await startWorker(workspace, service);
+    await stopWorker(run, 'SIGINT');
+    expect(run.lines.slice(-2)).toEqual([service.last, 'the worker ended with 0']);
+  },
+);
+
+test.concurrent('the line for SvelteKit and React Router lets Ctrl+C end a development server', async ({
+  expect,
+}) => {
+  await using workspace = await Workspace.create();
+  const line = fragmentOf('src/docs/frameworks.md', "process.on('SIGINT'");
+  const run = workspace.run(['-e', `${line} setInterval(() => console.log('serving'), 100);`]);
+  await run.says(/serving/);
+  run.signal('SIGINT');
+  expect(await run.ends()).toBeNull();
 });
 
 /** Gives `localhost` two addresses, as IPv6 does. Fastify then opens a second server, which `app.close()` does not await. */
