@@ -14,7 +14,7 @@ pool.on('error', (error) => console.error(`database connection lost: ${error.mes
 
 const label = `http://${isIPv6(POD_IP) ? `[${POD_IP}]` : POD_IP}:${PORT}`;
 const raft = new Replica({
-  record: inPostgres(pool, 'billing'),
+  record: inPostgres(pool, 'billing', { schema: 'public' }),
   label,
   logger: console,
   stopOnSignals: true,

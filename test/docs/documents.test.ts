@@ -43,6 +43,18 @@ test("the README's table lists every page of the manual, except the one for 0.x"
   expect(pages.filter((path) => !table.includes(`](${path})`))).toEqual(['src/docs/upgrading-from-0.md']);
 });
 
+// A changing search path can give two leaders, and adding the argument later can too.
+test('every inPostgres call that a reader can copy sets the schema', () => {
+  const examples = readdirSync(join(ROOT, 'examples'), { recursive: true, encoding: 'utf8' })
+    .filter((name) => /\.(ts|mjs)$/.test(name))
+    .map((name) => readDocument(join('examples', name)));
+  const calls = [...DOCUMENTS, ...examples].flatMap(
+    ({ text }) => text.match(/(?<!`)inPostgres\([\w.]*pool,.*/g) ?? [],
+  );
+  expect(calls.length).toBeGreaterThan(10);
+  expect(calls.filter((call) => !call.includes('{ schema'))).toEqual([]);
+});
+
 test('the list of examples links to every recipe', () => {
   const { text } = readDocument('examples/README.md');
   const recipes = readdirSync(join(ROOT, 'examples/recipes'));

@@ -46,7 +46,7 @@ const scopesByPool = new WeakMap<Pool, Map<string | undefined, Scope>>();
  *
  * const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
  * pool.on('error', (error) => console.error(error.message));
- * const record = inPostgres(pool, 'billing');
+ * const record = inPostgres(pool, 'billing', { schema: 'public' });
  * const raft = new Replica({ record, stopOnSignals: true });
  * ```
  */
