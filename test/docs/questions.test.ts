@@ -3,7 +3,7 @@
 import { RaftNode } from 'raftbeat';
 import { startJobs } from 'raftbeat/jobs';
 import { inMemory, Replica } from 'raftbeat/replicas';
-import { schedule } from 'raftbeat/schedule';
+import { cancelRun, schedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { Calendar } from '../../src/schedule/calendar/calendar.js';
 import { A, B, C, H, L } from '../support/constants.js';
@@ -214,4 +214,46 @@ test.each([35, 45])('a manual run at %d s does not overlap the regular run at 40
   await service.runTo(90);
   const [first, second] = service.starts;
   expect(second!.at - first!.at).toBeGreaterThanOrEqual(20_000);
+});
+
+describe.each(KINDS)('a job that fails on %s', (kind) => {
+  const fail = () => Promise.reject(new Error('the invoice is invalid'));
+
+  test('has lostRuns from its last JOB_FAILED until a later run succeeds, on every instance', async () => {
+    const service = await elected(kind);
+    const { leader } = service;
+    const lostAtError: unknown[] = [];
+    (leader.process as RaftNode).on('error', () => lostAtError.push(leader.status.lostRuns));
+    service.add(EVERY_MINUTE, () => service.starts.length <= 3 && fail());
+    await service.runTo(90);
+    const dueMs = service.starts[0]?.scheduledAt.getTime();
+    const lost = { firstMs: dueMs, lastMs: dueMs };
+    const lostRuns = () => service.instances.map(({ status }) => status.lostRuns);
+    expect(service.codes).toEqual(['JOB_FAILED', 'JOB_FAILED', 'JOB_FAILED']);
+    expect(lostAtError).toEqual([undefined, undefined, lost]);
+    expect(lostRuns()).toEqual([lost, lost, lost]);
+    await service.runTo(110);
+    expect(lostRuns()).toEqual([undefined, undefined, undefined]);
+  });
+
+  test('is not retried with maxAttempts: 1, and its run is lost', async () => {
+    const service = await elected(kind);
+    service.add({ ...EVERY_MINUTE, maxAttempts: 1 }, fail);
+    await service.runTo(90);
+    expect({ ticks: service.ticks, codes: service.codes }).toEqual({ ticks: [40], codes: ['JOB_FAILED'] });
+    expect(service.leader.status.lostRuns).toBeDefined();
+  });
+
+  test('is not retried if it cancels its own run first, and raises no alert', async () => {
+    const service = await elected(kind);
+    service.add(EVERY_MINUTE, async ({ scheduledAt }, { raft }) => {
+      await cancelRun(raft, 'report', scheduledAt);
+      await fail();
+    });
+    await service.runTo(110);
+    expect(service.ticks).toEqual([40, 100]);
+    expect(new Set(service.codes)).toEqual(new Set(['SCHEDULE_INTERRUPTED']));
+    expect(service.leader.faults).toEqual([]);
+    expect(service.leader.status.lostRuns).toBeUndefined();
+  });
 });
