@@ -12,6 +12,7 @@ module.exports = {
       env: {
         // One member per worker, selected by NODE_APP_INSTANCE.
         RAFTBEAT_MEMBERS: '127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003',
+        // If each release has its own folder, use an absolute path outside it, or every deploy loses the store.
         RAFTBEAT_DATA_DIR: 'data',
       },
       // During a reload, pm2 starts a new worker and then waits this long before it stops the old worker. The
