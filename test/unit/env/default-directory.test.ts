@@ -48,6 +48,13 @@ test.each([false, true])(
   },
 );
 
+test('another warning does not make a store that was found again look empty', async () => {
+  await deploy();
+  await printed();
+  vi.stubEnv('RAFTBEAT_MISSPELLED', '1');
+  expect(await printed()).toEqual([expect.stringContaining('UNKNOWN_OPTION')]);
+});
+
 test('an empty RAFTBEAT_DATA_DIR counts as unset', async () => {
   vi.stubEnv('RAFTBEAT_DATA_DIR', '');
   await deploy();

@@ -100,9 +100,9 @@ test.each([500, Infinity])('a lasting wait of %d ms is reported once a minute', 
 });
 
 test('a later warning gives the current wait', async () => {
-  const { world, warnings } = setUp((now) => (now < MINUTE / 2 ? 300 : 1_010));
+  const { world, warnings } = setUp((now) => (now < MINUTE / 2 ? 1_210 : 300));
   await world.advance(1.5 * MINUTE);
-  expect(warnings.map(({ message }) => /waited (\d+) ms/.exec(message)?.[1])).toEqual(['300', '1010']);
+  expect(warnings.map(({ message }) => /waited (\d+) ms/.exec(message)?.[1])).toEqual(['1210', '300']);
 });
 
 test.each([
