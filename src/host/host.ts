@@ -10,6 +10,7 @@ import { GATE } from '../runtime/gate/check-voters.js';
 import { DeployGate } from '../runtime/gate/gate.js';
 import { findBusLink, type StartCallbacks } from '../runtime/health/bus-link.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
+import { monitorThreadPool } from '../runtime/health/thread-pool.js';
 import { describeStopWait } from '../runtime/health/waits.js';
 import { emptyStoreText, noMembersText, type RaftWarning } from '../runtime/health/warnings.js';
 import { listJobs } from '../runtime/jobs/job-list.js';
@@ -107,6 +108,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   /** Stored states of groups that were not opened yet, or that this host has left. */
   #stored = new Map<string, StoredState>();
   #driver: HostDriver | null = null;
+  #stopPoolMonitor: () => void = () => {};
   #isStopping = false;
   #failure: RaftError | null = null;
   readonly #reporter: Reporter;
@@ -355,9 +357,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     const { ip, store, transport } = this.#options;
     this.#failure = null;
     for (const group of this.#groups.values()) group.started();
-    this.#stored = new Map(
-      await this.#counters.store.track('open', () => store.open(ip, (error) => this.#failed(error))),
-    );
+    this.#stored = new Map(await this.#counters.store.track('open', () => this.#openStore()));
     const isEmpty = this.#stored.size === 0;
     const promisedMs = [...this.#stored.values()].reduce((max, state) => Math.max(max, state.promisedMs), 0);
     const metrics = (): HostMetrics => this.metrics();
@@ -400,11 +400,21 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       this.emit('warning', { code: 'NO_MEMBERS', message: noMembersText(ip) });
   }
 
+  async #openStore(): Promise<ReadonlyMap<string, StoredState>> {
+    const { ip, store } = this.#options;
+    this.#stopPoolMonitor = monitorThreadPool(this.#options, (warning) => this.emit('warning', warning));
+    try {
+      return await store.open(ip, (error) => this.#failed(error));
+    } catch (error) {
+      this.#stopPoolMonitor();
+      throw error;
+    }
+  }
+
   #newMonitor(): HealthMonitor {
     return new HealthMonitor(this.#options, {
       kind: 'host',
       members: () => this.#options.members.members,
-      hasDurableStore: this.#options.store.durable,
       awaited: () => (this.#driver === null ? [] : awaitedVotersOf(this.#driver)),
       health: () => hostHealthOf(this.#state),
       warn: (warning) => this.emit('warning', warning),
@@ -457,6 +467,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   async #close(): Promise<void> {
+    this.#stopPoolMonitor();
     const watch = this.#counters.store;
     await closeAll(
       () => stopTransport(this.#options, (warning) => this.emit('warning', warning)),

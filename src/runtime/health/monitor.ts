@@ -15,7 +15,6 @@ import { idsOf, isUnreachable, type MemberStatus } from './member-status.js';
 import { NoLeaderWatch } from './no-leader.js';
 import { PeerPoller } from './peer-poller.js';
 import { withPollResult } from './poll-result.js';
-import { findThreadPool, ThreadPoolMonitor } from './thread-pool.js';
 import { UnknownPeerDetector } from './unknown-peer.js';
 import type { RaftWarning } from './warnings.js';
 
@@ -27,7 +26,6 @@ export interface Monitored {
   readonly kind: 'node' | 'nacos' | 'host';
   readonly members: () => readonly Required<Member>[];
   readonly hasRegistry?: boolean;
-  readonly hasDurableStore?: boolean;
   /** Whether the `members` option lists no other voter, so that an empty store starts a new cluster. */
   readonly listsOnlyItself?: boolean;
   /** The voters that the first election is waiting for. This applies only to a cluster that may be new. */
@@ -47,7 +45,6 @@ export class HealthMonitor {
   readonly #unknownPeers: UnknownPeerDetector;
   #link: BusLink | undefined;
   #eventLoop: EventLoopMonitor | null = null;
-  #threadPool: ThreadPoolMonitor | null = null;
   #isRunning = false;
   #startedAt: number | null = null;
   #startupWaitEnd: number | null = null;
@@ -92,22 +89,13 @@ export class HealthMonitor {
     this.#startedAt = clock.now();
     this.#startupWaitEnd =
       clock.now() + (this.#usesLeases ? Math.max(timing.leaderTimeoutMs, promisedMs) : 0);
-    // With a fake clock, a test that skips ahead would look like a delay.
-    if (clock === systemClock) this.#monitorDelays();
+    // Monitor the event loop only on the real clock. With a fake clock, a test that skips ahead would look
+    // like a blocked event loop.
+    if (clock === systemClock)
+      this.#eventLoop = new EventLoopMonitor(clock, timing, (message) => {
+        if (this.#usesLeases) this.#owner.warn({ code: 'EVENT_LOOP_DELAY', message });
+      });
     void this.#duplicateId.check();
-  }
-
-  /** Watches the two queues that raftbeat shares with the service. */
-  #monitorDelays(): void {
-    const { clock, timing } = this.#options;
-    this.#eventLoop = new EventLoopMonitor(clock, timing, (message) => {
-      if (this.#usesLeases) this.#owner.warn({ code: 'EVENT_LOOP_DELAY', message });
-    });
-    const pool = this.#owner.hasDurableStore ? findThreadPool() : null;
-    if (pool !== null)
-      this.#threadPool = new ThreadPoolMonitor(clock, pool, timing, (message) =>
-        this.#owner.warn({ code: 'THREAD_POOL_DELAY', message }),
-      );
   }
 
   stop(): void {
@@ -116,7 +104,6 @@ export class HealthMonitor {
     this.#poller.stop();
     this.#duplicateId.stop();
     this.#eventLoop?.stop();
-    this.#threadPool?.stop();
   }
 
   /**

@@ -3,14 +3,44 @@
 // worker thread costs every node 10 MB, leaks a thread per Jest file and bypasses mocks of `fs`. In that thread, a
 // stalled sync also delays the lock's heartbeat, which can lose an acknowledged write.
 import type { Timing } from '../../core/timing.js';
-import type { Clock } from '../clock.js';
+import { type Clock, systemClock } from '../clock.js';
 import { JITTER_MS, QUIET_MS } from './event-loop.js';
+import type { RaftWarning } from './warnings.js';
 
 /** A task may wait this part of the election timeout. Each save of an election makes up to nine calls in a row. */
 const TOLERATED_SHARE = 1 / 25;
 
 /** Shorter election timeouts are sampled like this one, which limits idle CPU and ignores short bursts. */
 const MIN_SAMPLING_SCALE_MS = 5_000;
+
+/**
+ * A full pool has a free thread for a moment whenever one of the service's tasks ends. The next task of a sample
+ * therefore waits this long before it is submitted, and only several quick tasks show that the queue is gone.
+ */
+const TASK_GAP_MS = 5;
+const QUICK_TASKS_TO_END = 4;
+
+interface Owner {
+  readonly clock: Clock;
+  readonly timing: Timing;
+  readonly store: { readonly durable: boolean };
+}
+
+/**
+ * Monitors the pool for a node or host that has a durable store. Call this before the store opens, which also
+ * waits for the pool. Returns a function that ends the monitoring.
+ */
+export function monitorThreadPool(
+  { clock, timing, store }: Owner,
+  warn: (warning: RaftWarning) => void,
+): () => void {
+  const pool = store.durable && clock === systemClock ? findThreadPool() : null;
+  if (pool === null) return () => {};
+  const monitor = new ThreadPoolMonitor(clock, pool, timing, (message) =>
+    warn({ code: 'THREAD_POOL_DELAY', message }),
+  );
+  return () => monitor.stop();
+}
 
 /** What the monitor needs from the platform. */
 export interface ThreadPool {
@@ -38,12 +68,13 @@ export function findThreadPool({ crypto, process }: Platform = globalThis as Pla
   };
 }
 
-/** A series of tasks, each of which is submitted when the previous one has ended. */
+/** A series of tasks, only one of which is in the pool at a time. */
 interface Sample {
   /** How many timer ticks have found one of the tasks still waiting. */
   ticks: number;
   /** The longest wait of a task that has ended. */
-  readonly longestMs: number;
+  longestMs: number;
+  quickTasksInRow: number;
 }
 
 interface Task {
@@ -54,9 +85,9 @@ interface Task {
 /**
  * Detects a queue in the thread pool that would slow the store's saves enough to endanger an election.
  *
- * A sample ends with its first quick task, so an idle pool gets one task per interval. The monitor warns if the
- * tasks stay slow for half an election timeout. It counts timer ticks instead of elapsed time, which would blame
- * the pool for a paused process or a slow event loop.
+ * A sample ends at once if its first task is quick, so an idle pool gets one task per interval. The monitor warns
+ * when the tasks of a sample have waited for half an election timeout in all. It counts timer ticks instead of
+ * elapsed time, which would blame the pool for a paused process or a slow event loop.
  */
 export class ThreadPoolMonitor {
   readonly #clock: Clock;
@@ -88,8 +119,11 @@ export class ThreadPoolMonitor {
   }
 
   #scheduleSample(): void {
-    const begin = (): void => void this.#timeTask({ ticks: 0, longestMs: 0 });
-    this.#cancel = this.#clock.setTimer(begin, this.#intervalMs);
+    this.#scheduleTask({ ticks: 0, longestMs: 0, quickTasksInRow: 0 }, this.#intervalMs);
+  }
+
+  #scheduleTask(sample: Sample, delayMs: number): void {
+    this.#cancel = this.#clock.setTimer(() => void this.#timeTask(sample), delayMs);
   }
 
   async #timeTask(sample: Sample): Promise<void> {
@@ -101,23 +135,26 @@ export class ThreadPoolMonitor {
     task.hasEnded = true;
     if (this.#isStopped) return;
     this.#cancel();
-    const wasSlow = sample.ticks > earlierTicks;
-    if (wasSlow && sample.ticks < this.#ticksToWarn)
-      void this.#timeTask({ ticks: sample.ticks, longestMs: this.#longestWaitMs(sample, task) });
+    sample.longestMs = this.#longestWaitMs(sample, task);
+    sample.quickTasksInRow = sample.ticks > earlierTicks ? 0 : sample.quickTasksInRow + 1;
+    const hasQueue = sample.ticks > 0 && sample.quickTasksInRow < QUICK_TASKS_TO_END;
+    if (hasQueue && sample.ticks < this.#ticksToWarn) this.#scheduleTask(sample, TASK_GAP_MS);
     else this.#scheduleSample();
   }
 
   #scheduleTick(sample: Sample, task: Task): void {
     const scheduledAt = this.#pool.realNow();
-    const tick = (): void => {
-      // Fake timers fire without giving the task any time to run.
-      const isFake = this.#pool.realNow() - scheduledAt < this.#tickMs / 2;
-      if (this.#isStopped || task.hasEnded || isFake) return;
+    const tick = async (): Promise<void> => {
+      // Fake timers give the task no chance to end. They fire early, or while the test blocks the event loop. In
+      // the second case, this await lasts until the test yields.
+      await Promise.resolve();
+      const isEarly = this.#pool.realNow() - scheduledAt < this.#tickMs / 2;
+      if (this.#isStopped || task.hasEnded || isEarly) return;
       this.#scheduleTick(sample, task);
       if (++sample.ticks >= this.#ticksToWarn) this.#report(this.#longestWaitMs(sample, task));
     };
     // After a blocked event loop, the timer fires before the result of a task that ended long ago is read.
-    this.#cancel = this.#clock.setTimer(() => this.#clock.afterMail(tick), this.#tickMs);
+    this.#cancel = this.#clock.setTimer(() => this.#clock.afterMail(() => void tick()), this.#tickMs);
   }
 
   #longestWaitMs(sample: Sample, task: Task): number {

@@ -33,12 +33,15 @@ function poolWarningsOf(raft: RaftNode | RaftHost | Replica): RaftWarning[] {
   return warnings;
 }
 
-function createNode(options: { ip: string }, durable: boolean) {
-  return new RaftNode({ ...options, store: Object.assign(new MemoryStore(), { durable }) });
+function createNode(options: { ip: string }, durable: boolean, methods = {}) {
+  return new RaftNode({ ...options, store: Object.assign(new MemoryStore(), { durable }, methods) });
 }
 
-function createHost(options: { ip: string }, durable: boolean) {
-  const host = new RaftHost({ ...options, store: Object.assign(new MemoryGroupStore(), { durable }) });
+function createHost(options: { ip: string }, durable: boolean, methods = {}) {
+  const host = new RaftHost({
+    ...options,
+    store: Object.assign(new MemoryGroupStore(), { durable }, methods),
+  });
   for (const name of ['eu', 'us']) host.group(name);
   return host;
 }
@@ -87,6 +90,37 @@ describe.each([
       expect(warnings).toEqual([]);
     },
   );
+
+  test('does not blame the pool if real time passes during vi.advanceTimersByTime', async () => {
+    fillPool();
+    const raft = create({ ip: A }, true);
+    const warnings = poolWarningsOf(raft);
+    await start(raft);
+    vi.advanceTimersByTime(60_000);
+    await Promise.resolve();
+    expect(warnings).toEqual([]);
+  });
+
+  test('warns while start() waits for the store, and leaves no timer if the store then fails', async () => {
+    fillPool();
+    const open = () => new Promise((_, reject) => setTimeout(reject, 6_000, new Error('the disk is gone')));
+    const raft = create({ ip: A }, true, { open });
+    const warnings = poolWarningsOf(raft);
+    const failure = raft.start().catch(({ message }) => message);
+    await vi.advanceTimersByTimeAsync(5_000);
+    expect(warnings).toHaveLength(1);
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect(await failure).toBe('the disk is gone');
+    expect(vi.getTimerCount()).toBe(0);
+  });
+
+  test('leaves no timer if the transport fails to start', async () => {
+    const transport = new MemoryNetwork().transport();
+    vi.spyOn(transport, 'start').mockRejectedValue(new Error('the port is in use'));
+    const options = { ip: A, transport };
+    await expect(create(options, true).start()).rejects.toThrow('the port is in use');
+    expect(vi.getTimerCount()).toBe(0);
+  });
 
   test('leaves no timer after stop(), although its task is still waiting', async () => {
     const digest = fillPool();

@@ -93,6 +93,24 @@ test('bursts do not add up if the pool catches up between them', async () => {
   expect(warnings).toEqual([]);
 });
 
+// A thread is free for a moment after each task of a service that runs as many tasks as there are threads.
+test.each([
+  [3, 1],
+  [4, 0],
+])('if %i quick tasks follow each slow one, there are %i warnings', async (quickTasks, count) => {
+  let tasks = 0;
+  const { world, warnings } = setUp(() => (tasks++ % (quickTasks + 1) === 0 ? 700 : 0));
+  await world.advance(15_000);
+  expect(warnings.length).toBe(count);
+});
+
+test('batches that follow each other within a moment are reported', async () => {
+  const sinceBatch = (now: number) => (now + 500) % 1_000;
+  const { world, warnings } = setUp((now) => (sinceBatch(now) < 2 ? 0 : 1_000 - sinceBatch(now)));
+  await world.advance(6_000);
+  expect(warnings.length).toBe(1);
+});
+
 test.each([500, Infinity])('a lasting wait of %d ms is reported once a minute', async (waitMs) => {
   const { world, warnings } = setUp(() => waitMs);
   await world.advance(2.5 * MINUTE);
