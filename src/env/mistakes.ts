@@ -85,6 +85,6 @@ export function defaultDirectoryWarning(directory: string): RaftWarning {
   const message =
     `RAFTBEAT_DATA_DIR is not set, and the store in "${resolve(directory)}" is empty. This is normal at the very first start. ` +
     'But if each release has its own folder or container, every deploy loses the store, which can lower fencing tokens and reset schedules. ' +
-    'Set RAFTBEAT_DATA_DIR to an absolute path that deploys keep, and move the files there while the node is stopped';
+    "Set RAFTBEAT_DATA_DIR to an absolute path that deploys keep, and move this directory's files there while the node is stopped";
   return { code: 'SUSPICIOUS_VALUE', message };
 }

@@ -234,6 +234,7 @@ describe.each(KINDS)('a job that fails on %s', (kind) => {
     expect(lostRuns()).toEqual([lost, lost, lost]);
     await service.runTo(110);
     expect(lostRuns()).toEqual([undefined, undefined, undefined]);
+    expect(service.instances.map(({ status }) => status.recentlyLostRuns)).toEqual([lost, lost, lost]);
   });
 
   test('is not retried with maxAttempts: 1, and its run is lost', async () => {
