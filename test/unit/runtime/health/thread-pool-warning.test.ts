@@ -4,6 +4,7 @@ import { RaftHost } from 'raftbeat/host';
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { systemClock } from '../../../../src/runtime/clock.js';
 import { cleanups } from '../../../support/cleanups.js';
 import { A, B, C } from '../../../support/constants.js';
 import { fakeTimers } from '../../../support/fake-timers.js';
@@ -131,6 +132,14 @@ describe.each([
     expect(digest).toHaveBeenCalledOnce();
     expect(vi.getTimerCount()).toBe(0);
   });
+});
+
+test("a node on the caller's own clock does not sample the pool", async () => {
+  const digest = fillPool();
+  const options = { ip: A, clock: { ...systemClock } };
+  await start(createNode(options, true));
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(digest).not.toHaveBeenCalled();
 });
 
 test('a replica does not sample the pool', async () => {
