@@ -357,7 +357,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     const { ip, store, transport } = this.#options;
     this.#failure = null;
     for (const group of this.#groups.values()) group.started();
-    this.#stored = new Map(await this.#counters.store.track('open', () => this.#openStore()));
+    this.#stored = await this.#counters.store.track('open', () => this.#openStore());
     const isEmpty = this.#stored.size === 0;
     const promisedMs = [...this.#stored.values()].reduce((max, state) => Math.max(max, state.promisedMs), 0);
     const metrics = (): HostMetrics => this.metrics();
@@ -400,11 +400,11 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       this.emit('warning', { code: 'NO_MEMBERS', message: noMembersText(ip) });
   }
 
-  async #openStore(): Promise<ReadonlyMap<string, StoredState>> {
+  async #openStore(): Promise<Map<string, StoredState>> {
     const { ip, store } = this.#options;
     this.#stopPoolMonitor = monitorThreadPool(this.#options, (warning) => this.emit('warning', warning));
     try {
-      return await store.open(ip, (error) => this.#failed(error));
+      return new Map(await store.open(ip, (error) => this.#failed(error)));
     } catch (error) {
       this.#stopPoolMonitor();
       throw error;

@@ -142,6 +142,12 @@ test("a node on the caller's own clock does not sample the pool", async () => {
   expect(digest).not.toHaveBeenCalled();
 });
 
+test('a host leaves no timer if its store opens with something other than a map', async () => {
+  const host = createHost({ ip: A }, true, { open: async () => ({}) });
+  await expect(host.start()).rejects.toThrow(TypeError);
+  expect(vi.getTimerCount()).toBe(0);
+});
+
 test('a replica does not sample the pool', async () => {
   const digest = fillPool();
   const raft = new Replica({ record: new MemoryRecord() });
