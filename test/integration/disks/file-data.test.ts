@@ -3,13 +3,33 @@ import { copyFile, open, readdir, readFile, rename, rm, stat, truncate, writeFil
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { RaftError } from '../../../src/core/errors.js';
 import type { StoredState } from '../../../src/core/outputs.js';
 import type { Batch, DataChanges, StoredDatum } from '../../../src/core/registry/datum.js';
 import type { Stored } from '../../../src/runtime/store/store.js';
 import { FileStore } from '../../../src/stores/file/file.js';
+import { FileLock } from '../../../src/stores/lock.js';
+import { gate, outcome } from '../../support/promises.js';
 import { makeDirectory } from '../../support/temp-directory.js';
+
+/** Runs before each `open` and `rename`, so that a test can observe or delay the call. */
+const beforeStep = vi.hoisted(() => vi.fn(async (_step: string, _path: unknown) => {}));
+
+vi.mock('node:fs/promises', async (original) => {
+  const real = await original<typeof import('node:fs/promises')>();
+  return {
+    ...real,
+    open: async (...all: Parameters<typeof real.open>) => {
+      await beforeStep('open', all[0]);
+      return real.open(...all);
+    },
+    rename: async (from: string, to: string) => {
+      await beforeStep('rename', from);
+      return real.rename(from, to);
+    },
+  };
+});
 
 const IP = 'a:1';
 const STATE: StoredState = { term: 7, voteFor: 'b:1', promisedMs: 0.5 };
@@ -22,7 +42,11 @@ beforeEach(async () => {
   [directory, removeDirectory] = await makeDirectory();
   path = join(directory, 'state');
 });
-afterEach(() => removeDirectory());
+afterEach(() => {
+  beforeStep.mockReset();
+  vi.restoreAllMocks();
+  return removeDirectory();
+});
 
 function batch(seq: number, key = 'k', value = `"${seq}"`): Batch {
   return { revision: { term: 1, seq }, ops: [{ key, value, timestamp: seq }] };
@@ -244,40 +268,70 @@ describe("FileStore's log compaction", () => {
     expect(await files()).toEqual(['state', 'state.base.3', 'state.tail.3']);
   });
 
-  /** Opens a store that has a large snapshot. The store's next save starts generation 3 of its data files. */
-  async function grown(): Promise<FileStore> {
+  /**
+   * Starts a compaction into generation 3, and pauses it before `step` on its snapshot. Without the pause, the
+   * compaction could finish before the save that started it.
+   */
+  async function pausedBefore(step: 'open' | 'rename'): Promise<{ store: FileStore; resume: () => void }> {
     await saved({ base: base(9, 2_000, 100) });
     const store = new FileStore(path, { compactAfterBytes: 0 });
     await store.open(IP);
     await store.save(STATE, { append: [batch(10, 'k', `"${'v'.repeat(500_000)}"`)] });
     store.fold(10);
-    return store;
+    const [paused, resumed] = [gate(), gate()];
+    beforeStep.mockImplementation(async (each, file) => {
+      if (each !== step || file !== `${path}.base.3.tmp`) return;
+      paused.open();
+      await resumed.shut;
+    });
+    await store.save(STATE, { append: [batch(11)] });
+    await paused.shut;
+    return { store, resume: resumed.open };
   }
 
   it('runs concurrently with saves, and preserves the batches committed in the meantime', async () => {
-    const store = await grown();
-    let during = 0;
-    for (let seq = 11; seq === 11 || !isCompacted(3); seq += 1) {
+    const { store, resume } = await pausedBefore('open');
+    for (let seq = 12; seq <= 15; seq += 1) {
       await store.save(STATE, { append: [batch(seq, `new ${seq}`)] });
       store.fold(seq);
-      if (!existsSync(`${path}.base.3`)) during += 1;
     }
-    expect(during).toBeGreaterThan(0);
+    resume();
+    await compacted(3);
+    await store.save(STATE, { append: [batch(16)] });
     await store.close();
     const data = (await read())?.data;
-    expect(data?.base.datums.size).toBe(2_001 + (data?.base.revision.seq ?? 0) - 10);
-    expect(data?.base.revision.seq).toBeGreaterThan(10);
+    expect(data?.base.revision.seq).toBe(15);
+    expect(data?.base.datums.size).toBe(2_005);
+    expect(data?.tail).toEqual([batch(16)]);
   });
 
-  it.each(['close()', 'a new snapshot'])('is aborted by %s', async (what) => {
-    const store = await grown();
-    await store.save(STATE, { append: [batch(11)] });
-    while (!existsSync(`${path}.base.3.tmp`)) await turn();
-    if (what === 'a new snapshot') await store.save(STATE, { base: base(20, 1), append: [batch(21)] });
+  it.each([
+    ['close()', (store: FileStore) => store.close(), 10],
+    ['a new snapshot', (store: FileStore) => store.save(STATE, { base: base(20, 1) }), 20],
+  ])('is aborted by %s', async (_, abort, seq) => {
+    const { store, resume } = await pausedBefore('open');
+    // Without the lock check, a save reaches the compaction before it waits for the disk.
+    vi.spyOn(FileLock.prototype, 'isHeld').mockResolvedValue(true);
+    const aborting = abort(store);
+    expect(await outcome(aborting)).toBe('pending');
+    resume();
+    await aborting;
     await store.close();
-    expect(existsSync(`${path}.base.3`)).toBe(false);
-    expect((await read())?.data?.base.revision.seq).toBe(what === 'close()' ? 10 : 20);
+    expect(beforeStep).not.toHaveBeenCalledWith('rename', `${path}.base.3.tmp`);
+    expect((await read())?.data?.base.revision.seq).toBe(seq);
     expect((await files()).filter((name) => name.endsWith('.tmp'))).toEqual([]);
+  });
+
+  it('finishes before close() releases the lock, if its snapshot is already written', async () => {
+    const { store, resume } = await pausedBefore('rename');
+    const closing = store.close();
+    expect(await outcome(closing)).toBe('pending');
+    resume();
+    await closing;
+    expect(await files()).toEqual(['state', 'state.base.3', 'state.tail.3']);
+    const data = (await read())?.data;
+    expect(data?.base.datums.size).toBe(2_001);
+    expect(data?.tail).toEqual([batch(11)]);
   });
 
   it('starts when a reopened log already exceeds `compactAfterBytes`', async () => {
