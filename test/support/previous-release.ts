@@ -27,6 +27,7 @@ export const RELEASED = [
   '1.0.0-rc.8',
   '1.0.0-rc.9',
   '1.0.0-rc.10',
+  '1.0.0-rc.11',
 ] as const;
 export type Release = (typeof RELEASED)[number];
 
