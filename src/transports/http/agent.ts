@@ -12,6 +12,12 @@ import type { Endpoint } from './wire.js';
  */
 const UNUSED_MS = 4_000;
 
+/**
+ * The minimum time between two retired connections to one peer, in ms. Without it, writers that retry against
+ * a proxy's 502 would open a connection for every request, and use up the local ports.
+ */
+const RETIRE_INTERVAL_MS = 1_000;
+
 export interface PeerRequestOptions extends Omit<RequestOptions, keyof Endpoint>, Endpoint {
   /**
    * Aborts when the caller abandons the request. Another request can then reuse the pending connection
@@ -36,6 +42,8 @@ export class PeerAgent extends Agent {
   readonly #tls: ConnectionOptions | null;
   readonly #attempts = new Set<Attempt>();
   readonly #destroyed = new AbortController();
+  /** The peers to which a connection was retired within the last `RETIRE_INTERVAL_MS`. */
+  readonly #recentlyRetired = new Set<string>();
 
   /** @param idleMs the keep-alive timeout */
   constructor(tls: ConnectionOptions | null, idleMs: number) {
@@ -59,6 +67,20 @@ export class PeerAgent extends Agent {
     Object.assign(attempt, { requestSignal, connected });
     if (abandoned === undefined) void this.#connect(attempt, { host, port });
     else if (abandoned.socket !== null) this.#handOver(abandoned, abandoned.socket);
+  }
+
+  /**
+   * Closes a connection as soon as no request uses it, so that a later request looks the peer's name up again.
+   * Does nothing and returns false if it has retired another connection to `peer` too recently.
+   */
+  retire(socket: Socket, peer: string): boolean {
+    if (this.#recentlyRetired.has(peer)) return false;
+    this.#recentlyRetired.add(peer);
+    setTimeout(() => this.#recentlyRetired.delete(peer), RETIRE_INTERVAL_MS).unref();
+    const isIdle = Object.values(this.freeSockets).flat().includes(socket);
+    if (isIdle) socket.destroy();
+    else socket.once('free', () => socket.destroy());
+    return true;
   }
 
   override destroy(): void {

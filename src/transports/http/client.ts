@@ -36,6 +36,11 @@ export interface HttpOutgoing {
   readonly body: Buffer | string;
   /** Whether an abort closes the connection, so that the peer notices it. @default false */
   readonly closeOnAbort?: boolean;
+  /**
+   * Whether a response may come from a server other than the peer, as after a stale DNS answer. Its connection
+   * is then retired, because heartbeats would otherwise keep it open forever.
+   */
+  readonly mayBeWrongServer?: (answer: HttpIncoming) => boolean;
 }
 
 export interface HttpIncoming {
@@ -84,7 +89,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
       permit.release(false);
       throw error;
     }
-    return this.#readResponse(to, request, permit, signal, outgoing.closeOnAbort);
+    return this.#readResponse(to, request, permit, signal, outgoing);
   }
 
   /** Rejects all pending requests and closes all connections. */
@@ -106,7 +111,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
     request: http.ClientRequest,
     permit: Permit,
     signal: AbortSignal,
-    closeOnAbort = false,
+    { closeOnAbort, mayBeWrongServer }: HttpOutgoing,
   ): Promise<HttpIncoming> {
     return new Promise((resolve, reject) => {
       const finish = (isReusable: boolean): void => {
@@ -135,9 +140,13 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
       request.on('error', onDisconnect).on('close', onDisconnect);
       request.on('response', (message) => {
         request.off('close', onDisconnect);
+        // Node detaches the socket from the response when the body ends.
+        const { socket } = message;
         const onBody = (body: Buffer): void => {
-          finish(true);
-          resolve({ message, status: message.statusCode ?? 0, body });
+          const answer = { message, status: message.statusCode ?? 0, body };
+          const isRetired = mayBeWrongServer?.(answer) && this.#agent.retire(socket, to);
+          finish(!isRetired);
+          resolve(answer);
         };
         this.#bodies.read(message).then(onBody, (error: RaftError) => fail(unreadableReply(to, error)));
       });
@@ -185,7 +194,8 @@ export class HttpClient extends RawHttpClient<HttpClientOptions> {
     const headers: http.OutgoingHttpHeaders = { 'content-type': CONTENT_TYPE, [TO_HEADER]: encodeHeader(to) };
     if (signature !== null) headers[AUTH_HEADER] = signature.header;
     const closeOnAbort = request.type === 'hold';
-    const answer = await this.send(to, { method: 'POST', path, headers, body, closeOnAbort }, signal);
+    const outgoing = { method: 'POST', path, headers, body, closeOnAbort, mayBeWrongServer };
+    const answer = await this.send(to, outgoing, signal);
     if (mediaType(answer.message) !== CONTENT_TYPE) throw foreignReply(to, answer.message);
     if (signature !== null) this.#verify(to, answer, signature);
     if (answer.status === MISDIRECTED) throw differentNode(to, rejectingNode(answer.body));
@@ -197,6 +207,11 @@ export class HttpClient extends RawHttpClient<HttpClientOptions> {
     if (this.options.auth?.verifyReply(digest, status, body, header) === true) return;
     throw unsignedReply(to, status, body);
   }
+}
+
+/** Another member rejects a request as misdirected. With a secret, it rejects the signature first, with 401. */
+function mayBeWrongServer({ message, status }: HttpIncoming): boolean {
+  return mediaType(message) !== CONTENT_TYPE || status === MISDIRECTED || status === 401;
 }
 
 function parse(to: string, body: Buffer): unknown {

@@ -4,11 +4,11 @@ import { RaftError } from '../../core/errors.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { Receive } from '../../runtime/transport.js';
 import { BaseHttpTransport, type HttpParts } from '../http/base-transport.js';
-import { RawHttpClient } from '../http/client.js';
+import { type HttpOutgoing, RawHttpClient } from '../http/client.js';
 import type { HttpSettings, HttpTransportOptions } from '../http/options.js';
 import { watchClientRequests } from './client-requests.js';
 import { NacosHandler } from './handler.js';
-import { readReply } from './replies.js';
+import { mayBeWrongServer, readReply } from './replies.js';
 import { writeRequest } from './requests.js';
 
 export { NacosDatumFiles } from '../../stores/nacos-files.js';
@@ -78,7 +78,10 @@ export class NacosTransport extends BaseHttpTransport {
       maxHeaderSize: MAX_HEADER_BYTES,
       client: {
         request: async (to, request, signal) => {
-          const outgoing = await writeRequest(settings.path, request);
+          const outgoing: HttpOutgoing = {
+            ...(await writeRequest(settings.path, request)),
+            mayBeWrongServer: (answer) => mayBeWrongServer(to, request, answer),
+          };
           const { message, status, body } = await http.send(to, outgoing, signal);
           const type = message.headers['content-type'] ?? '';
           return readReply(request, { status, type, body: body.toString() });

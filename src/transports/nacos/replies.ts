@@ -1,10 +1,12 @@
 import { type ErrorReply, RaftError, type RaftErrorCode } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import type { NacosDatumsReply } from '../../core/nacos/messages.js';
+import { isSameNodeId } from '../../core/node-id.js';
 import type { PeerSnapshot } from '../../core/peer.js';
-import { parseJson } from '../../wire/parse-json.js';
+import { parseJson, tryParseJson } from '../../wire/parse-json.js';
 import type { LeaderReply, RaftReply, StateReply } from '../../wire/replies.js';
 import type { HttpReply } from '../http/base-handler.js';
+import type { HttpIncoming } from '../http/client.js';
 import { peerFields, wirePeer } from './json.js';
 
 const JSON_TYPE = 'application/json;charset=UTF-8';
@@ -101,6 +103,18 @@ export function readReply(request: RaftRequest, answer: NacosResponse): unknown 
     default:
       return { done: true };
   }
+}
+
+/**
+ * Whether a response may come from a server other than the peer `to`. Nacos has no content type of its own,
+ * and its requests name no recipient. But it rejects a request with status 400 or 500, and it names itself in
+ * its reply to a vote, heartbeat or peer request.
+ */
+export function mayBeWrongServer(to: string, { type }: RaftRequest, { status, body }: HttpIncoming): boolean {
+  if (status !== 200) return status !== 400 && status !== 500;
+  if (type !== 'vote' && type !== 'beat' && type !== 'peer') return false;
+  const { ip } = peerFields(tryParseJson(body.toString()));
+  return typeof ip !== 'string' || !isSameNodeId(ip, to);
 }
 
 /** Nacos sends no error codes, so they are derived from the message. */

@@ -3,11 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { PeerAgent } from '../../../src/transports/http/agent.js';
 import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Run, runExample } from '../../support/runs.js';
+import { ask, client, rejection } from '../../support/transports/http.js';
 import { BIN, cleanups, raftbeat, SECRET } from './kit.js';
 
 /**
@@ -81,6 +83,17 @@ test.each([
     expect(voter.output).not.toContain('http://');
   },
 );
+
+test("a peer reconnects if a witness has taken over another member's address", async () => {
+  const { a, witness, args } = await site();
+  await using voter = runWitness(args.slice(1));
+  await voter.says(/votes as a witness/);
+  const connected = vi.spyOn(PeerAgent.prototype, 'createConnection');
+  const from = await client({ secret: SECRET, address: () => witness });
+  expect(await rejection(ask(from, a))).toMatchObject({ code: 'UNAUTHORIZED' });
+  expect(await ask(from, witness)).toMatchObject({ ip: witness });
+  expect(connected).toHaveBeenCalledTimes(2);
+});
 
 // A, B and W stand for the ports of the two servers and the witness.
 test.each([
