@@ -53,7 +53,7 @@ export class DnsSearch {
  * Returns the full names to query, in order. As in resolv.conf(5), a name with fewer than `ndots` dots is
  * tried in the search domains first.
  */
-async function candidatesOf(name: string): Promise<readonly string[]> {
+export async function candidatesOf(name: string): Promise<readonly string[]> {
   if (name.endsWith('.')) return [name];
   const text = await readFile('/etc/resolv.conf', 'utf8').catch(() => '');
   const [, domains = ''] = [...text.matchAll(/^(?:search|domain)\s+(.+)$/gm)].at(-1) ?? [];

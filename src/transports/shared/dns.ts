@@ -1,6 +1,8 @@
 import type { LookupAddress } from 'node:dns';
 import { lookup, Resolver } from 'node:dns/promises';
+import { readFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
+import { candidatesOf, isNoRecords } from '../../discovery/dns-search.js';
 
 /** How long to wait for the system resolver before also querying DNS directly, in ms. */
 const SLOW_LOOKUP_MS = 1_000;
@@ -12,6 +14,10 @@ const pendingLookups = new Map<string, Promise<readonly LookupAddress[]>>();
  * takes ten seconds or more. One unresponsive name could therefore block the lookups of all other names. To
  * prevent this, concurrent lookups of the same name share one call, and a slow lookup is raced against a
  * direct DNS query.
+ *
+ * Do not fall back on a name's previous addresses during a DNS outage. They can lead to a member that was
+ * removed from DNS, or to another cluster's node. They would also hide the DNS error, and displace a fresh
+ * answer that comes late.
  *
  * @throws the system resolver's error
  */
@@ -32,7 +38,39 @@ async function queryDnsIfSlow(
   const found = await Promise.race([systemLookup, delay(SLOW_LOOKUP_MS, null, { ref: false })]);
   if (found !== null) return found;
   const resolver = new Resolver({ timeout: SLOW_LOOKUP_MS, tries: 2 });
-  const ipv4 = resolver.resolve4(host).then((all) => all.map((address) => ({ address, family: 4 })));
-  const ipv6 = resolver.resolve6(host).then((all) => all.map((address) => ({ address, family: 6 })));
-  return Promise.any([ipv4, ipv6]);
+  return Promise.any(queryFamilies(resolver, host)).catch((error: AggregateError) => {
+    if (!error.errors.every(isNoRecords)) throw error;
+    return querySearchDomains(resolver, host);
+  });
+}
+
+/**
+ * Returns the addresses of `host` in the first search domain that has any. It waits for both families,
+ * because the peer may listen on only one of them.
+ */
+async function querySearchDomains(resolver: Resolver, host: string): Promise<readonly LookupAddress[]> {
+  // The system resolver prefers the hosts file, whose address can differ from the one in DNS.
+  const names = (await isInHostsFile(host)) ? [] : await candidatesOf(host);
+  for (const name of names.filter((candidate) => candidate !== host)) {
+    const answers = await Promise.allSettled(queryFamilies(resolver, name));
+    const found = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []));
+    if (found.length > 0) return found;
+    // After a failure, the name may exist in this domain, and a later domain could name another cluster.
+    if (answers.some((answer) => answer.status === 'rejected' && !isNoRecords(answer.reason))) break;
+  }
+  throw new Error(`the search domains gave no address for ${host}`);
+}
+
+function queryFamilies(resolver: Resolver, name: string): readonly Promise<readonly LookupAddress[]>[] {
+  return [
+    resolver.resolve4(name).then((all) => all.map((address) => ({ address, family: 4 }))),
+    resolver.resolve6(name).then((all) => all.map((address) => ({ address, family: 6 }))),
+  ];
+}
+
+/** @throws if the file cannot be read */
+async function isInHostsFile(host: string): Promise<boolean> {
+  const text = await readFile('/etc/hosts', 'utf8');
+  const words = text.replaceAll(/#.*/g, '').toLowerCase().split(/\s/);
+  return words.includes(host.toLowerCase());
 }
