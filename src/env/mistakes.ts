@@ -76,7 +76,7 @@ export function dataDirectoryWarnings(directory: string): readonly RaftWarning[]
     cause === undefined
       ? `the store is in "${path}", which next build erases, so RAFTBEAT_DATA_DIR must be an absolute path outside it`
       : `RAFTBEAT_DATA_DIR has ${cause}, and is used as written, so the store is in "${path}"`;
-  const message = `${problem}. To correct the variable, stop the node and move its files to the intended directory`;
+  const message = `${problem}. To correct the variable, stop every node that uses this directory, and move its files to the intended one`;
   return [{ code: 'SUSPICIOUS_VALUE', message }];
 }
 
@@ -85,6 +85,6 @@ export function defaultDirectoryWarning(directory: string): RaftWarning {
   const message =
     `RAFTBEAT_DATA_DIR is not set, and the store in "${resolve(directory)}" is empty. This is normal at the very first start. ` +
     'But if each release has its own folder or container, every deploy loses the store, which can lower fencing tokens and reset schedules. ' +
-    "Set RAFTBEAT_DATA_DIR to an absolute path that deploys keep, and move this directory's files there while the node is stopped";
+    'Stop every node that uses this directory, move its files to an absolute path that deploys keep, and set RAFTBEAT_DATA_DIR to that path';
   return { code: 'SUSPICIOUS_VALUE', message };
 }
