@@ -60,7 +60,8 @@ export function findThreadPool({ crypto, process }: Platform = globalThis as Pla
   const subtle = crypto?.subtle;
   const uptime = process?.uptime?.bind(process);
   if (subtle === undefined || uptime === undefined) return null;
-  const data = new Uint8Array(1);
+  // Bun hashes fewer than 64 bytes inline, without the pool.
+  const data = new Uint8Array(64);
   return {
     // A file call would blame the pool for a slow disk, and tracers would record it as a span.
     runTask: async () => subtle.digest('SHA-256', data),

@@ -34,12 +34,45 @@ await raft.whileLeader(({ signal }) => {
   return new Promise((resolve) => signal.addEventListener('abort', resolve));
 });`;
 
+const WRONG_SERVER = `
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { HttpTransport } from 'raftbeat/http';
+const ports = new Set();
+const server = createServer((request, response) => {
+  ports.add(request.socket.remotePort);
+  request.resume().on('end', () => response.writeHead(404).end());
+});
+await once(server.listen(0, '127.0.0.1'), 'listening');
+const transport = new HttpTransport({ listen: false, address: () => '127.0.0.1:' + server.address().port });
+await transport.start('a', () => {});
+const { signal } = new AbortController();
+const ask = () => transport.request('b', { type: 'peer' }, { signal }).catch(({ code }) => code);
+console.log([await ask(), await ask(), ports.size].join());
+process.exit(0);`;
+
+const FULL_THREAD_POOL = `
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, openSync, read } from 'node:fs';
+import { RaftNode } from 'raftbeat';
+import { FileStore } from 'raftbeat/file';
+const folder = mkdtempSync('pool-');
+const raft = new RaftNode({ ip: 'a', preset: 'service', store: new FileStore(folder + '/store') });
+raft.on('warning', ({ code }) => console.log(code));
+await raft.start();
+execFileSync('mkfifo', [folder + '/pipe']);
+const pipe = openSync(folder + '/pipe', 'r+');
+// Nothing writes to the pipe, so each read holds a thread.
+for (let count = 0; count < 256; count++) read(pipe, Buffer.alloc(1), 0, 1, null, () => {});`;
+
 beforeAll(async () => {
   project.write('package.json', '{ "private": true }');
   await project.install('bun@1.4.5', 'deno@2.9.6', ...Object.keys(peerDependencies));
   project.write('leader.mjs', readDocument('README.md').snippets[0]!.code);
   project.write('one-copy.mjs', ONE_COPY);
   project.write('failed-shutdown.mjs', FAILED_SHUTDOWN);
+  project.write('wrong-server.mjs', WRONG_SERVER);
+  project.write('full-thread-pool.mjs', FULL_THREAD_POOL);
 });
 
 describe.each([
@@ -77,4 +110,15 @@ describe.each([
     expect(run.stdout).toBe('running\naborted: true\n');
     expect(run.stderr).toContain('the shutdown after SIGTERM failed: the disk is gone');
   });
+
+  test('a connection to the wrong server is not reused', async () => {
+    const run = project.start([...runtime, 'wrong-server.mjs']);
+    expect([await run.ends(), run.stdout], run.output).toEqual([0, 'BAD_REPLY,BAD_REPLY,2\n']);
+  });
+});
+
+test('on Bun, a node warns if the thread pool is full', async () => {
+  const run = project.start([project.bin('bun'), 'full-thread-pool.mjs']);
+  await run.says(/THREAD_POOL_DELAY/);
+  expect(run.stdout).toBe('THREAD_POOL_DELAY\n');
 });
