@@ -23,7 +23,8 @@ async function shutDown() {
   setTimeout(() => server.closeAllConnections(), 5_000).unref();
   await Promise.all([closed, jobs.stop()]); // a running report still needs the pool
   await pool.end();
-  process.channel?.unref(); // lets a pm2 cluster worker exit when its other work has ended
+  // Lets a pm2 cluster worker exit. Any other timer, pool or client keeps it alive until it is killed.
+  process.channel?.unref();
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 
