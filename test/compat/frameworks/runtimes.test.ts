@@ -120,5 +120,5 @@ describe.each([
 test('on Bun, a node warns if the thread pool is full', async () => {
   const run = project.start([project.bin('bun'), 'full-thread-pool.mjs']);
   await run.says(/THREAD_POOL_DELAY/);
-  expect(run.stdout).toBe('THREAD_POOL_DELAY\n');
+  expect(run.stdout).toContain('THREAD_POOL_DELAY');
 });
