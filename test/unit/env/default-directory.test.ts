@@ -39,7 +39,7 @@ test.each([false, true])(
       const lines = await printed({ registry });
       expect(lines).toEqual([
         expect.stringMatching(
-          /SUSPICIOUS_VALUE: .*normal at the very first start.*loses the store.*Set RAFTBEAT_DATA_DIR to an absolute path/,
+          /SUSPICIOUS_VALUE: .*normal at the very first start.*loses the store.*an absolute path.*set RAFTBEAT_DATA_DIR/,
         ),
       ]);
       expect(lines[0]).toContain(`"${join(folder, '.raftbeat')}"`);
