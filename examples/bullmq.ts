@@ -43,5 +43,5 @@ await raft.whileLeader(produce, { retry: true });
 await raft.stop(); // Waits for any other job, which may still need the queue.
 await worker.close();
 await queue.close();
-// Lets a pm2 cluster worker exit. Any other timer, pool or client keeps it alive until it is killed.
+// Lets a pm2 cluster worker exit. Any other timer, pool or client can keep it alive until it is killed.
 process.channel?.unref();

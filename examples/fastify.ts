@@ -34,7 +34,7 @@ async function shutDown(): Promise<void> {
   // Do not move this to a preClose hook. Fastify abandons that hook after 10 s, even if a job is still running.
   await raft.stop();
   await app.close();
-  // Lets a pm2 cluster worker exit. Any other timer, pool or client keeps it alive until it is killed.
+  // Lets a pm2 cluster worker exit. Any other timer, pool or client can keep it alive until it is killed.
   // process.exit() could cut off requests, because app.close() does not wait for the second address of `localhost`.
   process.channel?.unref();
 }

@@ -23,7 +23,7 @@ async function shutDown() {
   setTimeout(() => server.closeAllConnections(), 5_000).unref();
   await Promise.all([closed, jobs.stop()]); // a running report still needs the pool
   await pool.end();
-  // Lets a pm2 cluster worker exit. Any other timer, pool or client keeps it alive until it is killed.
+  // Lets a pm2 cluster worker exit. Any other timer, pool or client can keep it alive until it is killed.
   process.channel?.unref();
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);

@@ -76,7 +76,7 @@ export function dataDirectoryWarnings(directory: string): readonly RaftWarning[]
     cause === undefined
       ? `the store is in "${path}", which next build erases, so RAFTBEAT_DATA_DIR must be an absolute path outside it`
       : `RAFTBEAT_DATA_DIR has ${cause}, and is used as written, so the store is in "${path}"`;
-  const message = `${problem}. To correct the variable, stop every node that uses this directory, and move its files to the intended one`;
+  const message = `${problem}. To correct this, stop every node that uses this directory, move its files to the intended one, and then change the variable`;
   return [{ code: 'SUSPICIOUS_VALUE', message }];
 }
 

@@ -96,7 +96,7 @@ function whyHidden(variable: string, hasByteOrderMark: boolean): string {
     ? 'a byte order mark precedes it in the env file. Save the file as UTF-8 without it'
     : 'Node merged it with the text before it in the env file. Remove any indentation, trailing spaces, spaces on blank lines and stray text there';
   return variable === 'RAFTBEAT_DATA_DIR'
-    ? `${advice}. Then stop every node that uses the current data directory, and move the stores to the intended one`
+    ? `${advice}. Before you change the file, stop every node that uses the current data directory, and move the stores to the intended one`
     : advice;
 }
 
