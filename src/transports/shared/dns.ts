@@ -40,25 +40,33 @@ async function queryDnsIfSlow(
   const resolver = new Resolver({ timeout: SLOW_LOOKUP_MS, tries: 2 });
   return Promise.any(queryFamilies(resolver, host)).catch((error: AggregateError) => {
     if (!error.errors.every(isNoRecords)) throw error;
-    return querySearchDomains(resolver, host);
+    const ended = new AbortController();
+    const search = querySearchDomains(resolver, host, ended.signal);
+    return Promise.race([systemLookup, search]).finally(() => ended.abort());
   });
 }
 
-/**
- * Returns the addresses of `host` in the first search domain that has any. It waits for both families,
- * because the peer may listen on only one of them.
- */
-async function querySearchDomains(resolver: Resolver, host: string): Promise<readonly LookupAddress[]> {
-  // The system resolver prefers the hosts file, whose address can differ from the one in DNS.
-  const names = (await isInHostsFile(host)) ? [] : await candidatesOf(host);
+/** Returns the addresses of `host` in the first search domain that has any. */
+async function querySearchDomains(
+  resolver: Resolver,
+  host: string,
+  signal: AbortSignal,
+): Promise<readonly LookupAddress[]> {
+  // The system resolver prefers LOCALDOMAIN's search list and the hosts file, which can give another address.
+  const isOverridden = process.env['LOCALDOMAIN'] !== undefined || (await isInHostsFile(host));
+  const names = isOverridden ? [] : await candidatesOf(host);
   for (const name of names.filter((candidate) => candidate !== host)) {
-    const answers = await Promise.allSettled(queryFamilies(resolver, name));
-    const found = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []));
+    signal.throwIfAborted();
+    // A failure of either query ends the search. The peer may listen on only that address family, and a later
+    // domain could name another cluster.
+    const found = (await Promise.all(queryFamilies(resolver, name).map(emptyIfNoRecords))).flat();
     if (found.length > 0) return found;
-    // After a failure, the name may exist in this domain, and a later domain could name another cluster.
-    if (answers.some((answer) => answer.status === 'rejected' && !isNoRecords(answer.reason))) break;
   }
   throw new Error(`the search domains gave no address for ${host}`);
+}
+
+function emptyIfNoRecords(query: Promise<readonly LookupAddress[]>): Promise<readonly LookupAddress[]> {
+  return query.catch((error: unknown) => (isNoRecords(error) ? [] : Promise.reject(error)));
 }
 
 function queryFamilies(resolver: Resolver, name: string): readonly Promise<readonly LookupAddress[]>[] {

@@ -42,6 +42,7 @@ let system: ReturnType<typeof gate>;
 beforeEach(() => {
   system = gate();
   machine.lookup = system.shut.then(() => FROM_SYSTEM);
+  vi.stubEnv('LOCALDOMAIN', undefined);
   machine.queries = [];
   machine.records = { [SECOND]: { A: IPV4.address }, [THIRD]: { A: '127.0.0.3' } };
   machine.files = {
@@ -49,6 +50,7 @@ beforeEach(() => {
     '/etc/hosts': '127.0.0.1 localhost\n',
   };
   cleanups.push(() => {
+    vi.unstubAllEnvs();
     system.open();
     return settle();
   });
@@ -108,9 +110,12 @@ describe('The direct query', () => {
     expect(await addressesOf(NAME)).toEqual([IPV4, IPV6]);
   });
 
-  test("returns a search domain's address even if the query for the other family fails", async () => {
-    machine.records[SECOND] = { A: IPV4.address, AAAA: 'ETIMEOUT' };
-    expect(await addressesOf(NAME)).toEqual([IPV4]);
+  test.each([
+    { A: 'ETIMEOUT', AAAA: IPV6.address },
+    { A: IPV4.address, AAAA: 'ETIMEOUT' },
+  ])("does not let a search domain's partial answer %j displace the system resolver's", async (records) => {
+    machine.records[FIRST] = records;
+    await expectToWaitForSystem(NAME, [NAME, FIRST]);
   });
 
   describe.each(['A', 'AAAA'])('stops if a query of type %s fails', (type) => {
@@ -140,6 +145,19 @@ describe('The direct query', () => {
     await expect(found).rejects.toBe(error);
   });
 
+  test("ends the search when the system resolver fails, and does not delay that resolver's error", async () => {
+    const [error, answer] = [new Error('getaddrinfo ENOTFOUND'), gate()];
+    machine.records[FIRST] = { A: answer.shut.then(() => 'ENODATA') };
+    machine.lookup = system.shut.then(() => Promise.reject(error));
+    const found = addressesOf(NAME);
+    await settle();
+    system.open();
+    expect(await outcome(found)).toBe('rejected');
+    answer.open();
+    await settle();
+    expect(machine.queries).toEqual(queriesFor(NAME, FIRST));
+  });
+
   test('is shared until the system resolver has answered', async () => {
     const found = [...(await Promise.all([addressesOf(NAME), addressesOf(NAME)])), await addressesOf(NAME)];
     expect(found).toEqual([[IPV4], [IPV4], [IPV4]]);
@@ -162,6 +180,11 @@ describe('The search domains are skipped', () => {
   test('for a name that the hosts file lists in lower case', async () => {
     machine.files['/etc/hosts'] = `127.0.0.9 ${NAME}\n`;
     await expectToWaitForSystem('Billing-0.Billing', ['Billing-0.Billing']);
+  });
+
+  test('if LOCALDOMAIN replaces them', async () => {
+    vi.stubEnv('LOCALDOMAIN', 'third');
+    await expectToWaitForSystem(NAME, [NAME]);
   });
 
   test.each(['/etc/hosts', '/etc/resolv.conf'])('if %s cannot be read', async (path) => {
