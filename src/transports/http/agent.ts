@@ -1,9 +1,10 @@
 import { setMaxListeners } from 'node:events';
 import { Agent, type RequestOptions } from 'node:http';
-import type { Socket } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import { connect } from '../shared/connect.js';
+import { addressesOf } from '../shared/dns.js';
 import type { Endpoint } from './wire.js';
 
 /**
@@ -13,10 +14,10 @@ import type { Endpoint } from './wire.js';
 const UNUSED_MS = 4_000;
 
 /**
- * The minimum time between two retired connections to one peer, in ms. Without it, writers that retry against
- * a proxy's 502 would open a connection for every request, and use up the local ports.
+ * The minimum time between two rechecks of a peer's connections, in ms. Without it, writers that retry against
+ * a proxy's 502 could open a connection for every request, and use up the local ports.
  */
-const RETIRE_INTERVAL_MS = 1_000;
+const RECHECK_INTERVAL_MS = 1_000;
 
 export interface PeerRequestOptions extends Omit<RequestOptions, keyof Endpoint>, Endpoint {
   /**
@@ -42,8 +43,8 @@ export class PeerAgent extends Agent {
   readonly #tls: ConnectionOptions | null;
   readonly #attempts = new Set<Attempt>();
   readonly #destroyed = new AbortController();
-  /** The peers to which a connection was retired within the last `RETIRE_INTERVAL_MS`. */
-  readonly #recentlyRetired = new Set<string>();
+  /** The endpoints with a recheck that is pending, or that ended within `RECHECK_INTERVAL_MS`. */
+  readonly #rechecked = new Set<string>();
 
   /** @param idleMs the keep-alive timeout */
   constructor(tls: ConnectionOptions | null, idleMs: number) {
@@ -70,17 +71,21 @@ export class PeerAgent extends Agent {
   }
 
   /**
-   * Closes a connection as soon as no request uses it, so that a later request looks the peer's name up again.
-   * Does nothing and returns false if it has retired another connection to `peer` too recently.
+   * Closes a connection that may lead to the wrong server, as soon as it is idle. A connection to a host name
+   * stays open unless the name has moved, because reopening it needs DNS. Otherwise a proxy's 502 during a DNS
+   * outage would make the peer unreachable until the outage ends.
    */
-  retire(socket: Socket, peer: string): boolean {
-    if (this.#recentlyRetired.has(peer)) return false;
-    this.#recentlyRetired.add(peer);
-    setTimeout(() => this.#recentlyRetired.delete(peer), RETIRE_INTERVAL_MS).unref();
-    const isIdle = Object.values(this.freeSockets).flat().includes(socket);
-    if (isIdle) socket.destroy();
-    else socket.once('free', () => socket.destroy());
-    return true;
+  async recheck(socket: Socket, { host, port }: Endpoint): Promise<void> {
+    const endpointKey = this.getName({ host, port });
+    if (this.#rechecked.has(endpointKey)) return;
+    this.#rechecked.add(endpointKey);
+    const isKept = isIP(host) === 0 && !(await hasMoved(host, socket));
+    setTimeout(() => this.#rechecked.delete(endpointKey), RECHECK_INTERVAL_MS).unref();
+    if (isKept) return;
+    // Remove the socket from the pool at once, or Node could give it to a request before it has closed.
+    const close = (): unknown => socket.destroy().emit('agentRemove');
+    if (this.freeSockets[endpointKey]?.includes(socket)) close();
+    else socket.once('free', close);
   }
 
   override destroy(): void {
@@ -107,4 +112,12 @@ export class PeerAgent extends Agent {
     this.#attempts.delete(attempt);
     attempt.connected(null, socket);
   }
+}
+
+/** Whether `host` resolves, and no longer to the address that the socket is connected to. */
+function hasMoved(host: string, { remoteAddress }: Socket): Promise<boolean> {
+  return addressesOf(host).then(
+    (addresses) => addresses.every(({ address }) => address !== remoteAddress),
+    () => false,
+  );
 }

@@ -17,7 +17,15 @@ import {
 } from './client-errors.js';
 import type { HttpSettings } from './options.js';
 import { type Permit, RequestLimiter } from './request-limiter.js';
-import { CONTENT_TYPE, encodeHeader, MISDIRECTED, mediaType, parseEndpoint, TO_HEADER } from './wire.js';
+import {
+  CONTENT_TYPE,
+  type Endpoint,
+  encodeHeader,
+  MISDIRECTED,
+  mediaType,
+  parseEndpoint,
+  TO_HEADER,
+} from './wire.js';
 
 /**
  * The client's keep-alive timeout, in ms. It is longer than any sensible heartbeat interval, and half of the
@@ -38,7 +46,7 @@ export interface HttpOutgoing {
   readonly closeOnAbort?: boolean;
   /**
    * Whether a response may come from a server other than the peer, as after a stale DNS answer. Its connection
-   * is then retired, because heartbeats would otherwise keep it open forever.
+   * is then rechecked, because heartbeats would otherwise keep it open forever.
    */
   readonly mayBeWrongServer?: (answer: HttpIncoming) => boolean;
 }
@@ -47,6 +55,11 @@ export interface HttpIncoming {
   readonly message: http.IncomingMessage;
   readonly status: number;
   readonly body: Buffer;
+}
+
+interface OpenRequest {
+  readonly request: http.ClientRequest;
+  readonly endpoint: Endpoint;
 }
 
 /** An HTTP client with keep-alive connections and a per-peer limit on overdue requests. */
@@ -82,14 +95,14 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
         { ip: to },
       );
     const permit = await this.#limiterFor(to).acquire(signal);
-    let request: http.ClientRequest;
+    let opened: OpenRequest;
     try {
-      request = this.#open(to, outgoing, signal);
+      opened = this.#open(to, outgoing, signal);
     } catch (error) {
       permit.release(false);
       throw error;
     }
-    return this.#readResponse(to, request, permit, signal, outgoing);
+    return this.#readResponse(to, opened, permit, signal, outgoing);
   }
 
   /** Rejects all pending requests and closes all connections. */
@@ -108,7 +121,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
 
   #readResponse(
     to: string,
-    request: http.ClientRequest,
+    { request, endpoint }: OpenRequest,
     permit: Permit,
     signal: AbortSignal,
     { closeOnAbort, mayBeWrongServer }: HttpOutgoing,
@@ -144,8 +157,8 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
         const { socket } = message;
         const onBody = (body: Buffer): void => {
           const answer = { message, status: message.statusCode ?? 0, body };
-          const isRetired = mayBeWrongServer?.(answer) && this.#agent.retire(socket, to);
-          finish(!isRetired);
+          if (mayBeWrongServer?.(answer)) void this.#agent.recheck(socket, endpoint);
+          finish(true);
           resolve(answer);
         };
         this.#bodies.read(message).then(onBody, (error: RaftError) => fail(unreadableReply(to, error)));
@@ -153,7 +166,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
     });
   }
 
-  #open(to: string, { method, path, headers, body }: HttpOutgoing, signal: AbortSignal): http.ClientRequest {
+  #open(to: string, { method, path, headers, body }: HttpOutgoing, signal: AbortSignal): OpenRequest {
     if (this.#isClosed) throw stopped();
     if (signal.aborted) throw aborted(to, signal.reason);
     const endpoint = parseEndpoint(this.options.address(to));
@@ -173,7 +186,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
     // With TLS, bypass `http.request`, which packages such as global-agent patch to replace our agent. Our
     // agent provides the TLS, so without it the request would be sent in clear text.
     const request = this.options.tls === null ? http.request(options) : new http.ClientRequest(options);
-    return request.end(body);
+    return { request: request.end(body), endpoint };
   }
 }
 

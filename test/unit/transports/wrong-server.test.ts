@@ -1,14 +1,16 @@
 // A stale DNS answer can lead to another server on the peer's port. Only a new connection looks the name up again.
+import dns from 'node:dns';
 import { once } from 'node:events';
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import * as https from 'node:https';
+import { syncBuiltinESMExports } from 'node:module';
 import type { Socket } from 'node:net';
-import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { beforeEach, describe, expect, type MockInstance, test, vi } from 'vitest';
 import type { RaftRequest } from '../../../src/core/messages.js';
+import type { Transport } from '../../../src/runtime/transport.js';
 import { PeerAgent } from '../../../src/transports/http/agent.js';
-import { THROTTLE_AT } from '../../../src/transports/http/request-limiter.js';
 import { NacosTransport } from '../../../src/transports/nacos/nacos.js';
-import { settle } from '../../support/promises.js';
+import { gate } from '../../support/promises.js';
 import {
   answerPeer,
   ask,
@@ -25,88 +27,107 @@ import {
   TYPE,
 } from '../../support/transports/http.js';
 
+const LOOPBACK = [{ address: '127.0.0.1', family: 4 }];
+
+let lookup: MockInstance<(host: string) => Promise<unknown>>;
+let rechecks: MockInstance<PeerAgent['recheck']>;
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'] });
-  cleanups.push(() => vi.useRealTimers());
+  rechecks = vi.spyOn(PeerAgent.prototype, 'recheck');
+  lookup = vi.spyOn(dns.promises, 'lookup').mockResolvedValue(LOOPBACK as never) as never;
+  // A slow lookup falls back to a direct query, which must not leave this process.
+  for (const method of ['resolve4', 'resolve6'] as const)
+    vi.spyOn(dns.promises.Resolver.prototype, method).mockRejectedValue(new Error('no DNS server'));
+  syncBuiltinESMExports();
+  cleanups.push(syncBuiltinESMExports, () => vi.useRealTimers());
 });
+
+const rechecksEnded = () => Promise.all(rechecks.mock.results.map(({ value }) => value));
 
 type Respond = (res: ServerResponse) => void;
 
 const reply = (res: ServerResponse, status: number, type: string, body: unknown = {}) =>
   res.writeHead(status, { 'content-type': type }).end(JSON.stringify(body));
-
-/** Starts a server, and lists its connections. Without `answer`, the test or a transport must reply. */
-async function watched(answer?: Respond, server: Server = createServer()) {
-  const sockets: Socket[] = [];
-  server.on('connection', (socket) => sockets.push(socket));
-  if (answer) server.on('request', (req, res) => req.resume().on('end', () => answer(res)));
-  return { server, sockets, address: await listening(server) };
-}
-
 const notFound: Respond = (res) => reply(res, 404, 'text/html');
 const nextResponse = async (server: Server) => (await once(server, 'request'))[1];
 
-describe('HttpTransport opens a new connection after', () => {
+/** Starts a server, and collects the connections that carry a request. Without `answer`, it does not reply. */
+async function watched(answer?: Respond, server: Server = createServer()) {
+  const used = new Set<Socket>();
+  server.on('request', (req, res) => {
+    used.add(req.socket);
+    if (answer) req.resume().on('end', () => answer(res));
+  });
+  return { server, used, address: await listening(server) };
+}
+
+/** Sends a request several times, and returns each reply or error code. */
+async function askTimes(count: number, from: Transport, to: string, request = PEER): Promise<unknown[]> {
+  const results = [];
+  while (results.length < count) {
+    results.push(await ask(from, to, request).catch(({ code }) => code));
+    await rechecksEnded();
+  }
+  return results;
+}
+
+describe('HttpTransport uses a new connection after', () => {
   test.each([
     [200, 'application/json', 'BAD_REPLY'],
     [404, 'text/html', 'BAD_REPLY'],
     [502, 'text/html', 'UNREACHABLE'],
   ])('status %i with the content type %s', async (status, type, code) => {
-    const { address, sockets } = await watched((res) => reply(res, status, type));
-    const from = await client();
-    expect(await rejection(ask(from, address))).toMatchObject({ code });
-    expect(await rejection(ask(from, address))).toMatchObject({ code });
-    expect(sockets).toHaveLength(2);
+    const { address, used } = await watched((res) => reply(res, status, type));
+    expect(await askTimes(2, await client(), address)).toEqual([code, code]);
+    expect(used.size).toBe(2);
   });
 
   test.each([
     ['without a secret', {}, 'BAD_REPLY'],
     ['with a secret', { secret: SECRET }, 'UNAUTHORIZED'],
   ])("another member's reply %s", async (_, options, code) => {
-    const { server, address, sockets } = await watched();
-    await serve({ ...options, server }, answerPeer, 'c');
+    const other = await serve({ ...options, listen: false }, answerPeer, 'c');
+    const { address, used } = await watched(undefined, createServer(other.transport.handler));
     const from = await client({ ...options, address: () => address });
-    expect(await rejection(ask(from, 'b'))).toMatchObject({ code });
-    expect(await rejection(ask(from, 'b'))).toMatchObject({ code });
-    expect(sockets).toHaveLength(2);
+    expect(await askTimes(2, from, 'b')).toEqual([code, code]);
+    expect(used.size).toBe(2);
   });
 
   test('a foreign reply over TLS', async () => {
-    const { address, sockets } = await watched(notFound, https.createServer(member()));
+    const { address, used } = await watched(notFound, https.createServer(member()));
     const from = await client({ tls: { ca: pem('ca.crt') } });
-    await rejection(ask(from, address));
-    await rejection(ask(from, address));
-    expect(sockets).toHaveLength(2);
+    expect(await askTimes(2, from, address)).toEqual(['BAD_REPLY', 'BAD_REPLY']);
+    expect(used.size).toBe(2);
   });
 
   test('a foreign reply that comes after the request has timed out', async () => {
-    const { server, address, sockets } = await watched();
+    const { server, address } = await watched();
     const deadline = new AbortController();
     const failure = rejection((await client()).request(address, PEER, { signal: deadline.signal }));
     const res = await nextResponse(server);
     deadline.abort();
     expect(await failure).toMatchObject({ code: 'ABORTED' });
+    const closed = once(res.socket, 'end');
     notFound(res);
-    await once(sockets[0]!, 'end');
+    await closed;
   });
 });
 
 test.each([200, 400, 403, 404, 409, 500, 503])(
   "HttpTransport keeps its connection after a peer's reply with status %i",
   async (status) => {
-    const { address, sockets } = await watched((res) => reply(res, status, TYPE, SNAPSHOT));
-    const from = await client();
-    expect([await ask(from, address), await ask(from, address)]).toEqual([SNAPSHOT, SNAPSHOT]);
-    expect(sockets).toHaveLength(1);
+    const { address, used } = await watched((res) => reply(res, status, TYPE, SNAPSHOT));
+    expect(await askTimes(2, await client(), address)).toEqual([SNAPSHOT, SNAPSHOT]);
+    expect(used.size).toBe(1);
   },
 );
 
-test('each peer loses at most one connection per second', async () => {
+test('at most one connection per second is closed for each peer', async () => {
   const [first, second] = [await watched(notFound), await watched(notFound)];
   const from = await client();
-  const connectionsAfterRetries = async ({ address, sockets }: typeof first) => {
-    for (let retry = 0; retry < 5; retry++) await rejection(ask(from, address));
-    return sockets.length;
+  const connectionsAfterRetries = async ({ address, used }: typeof first) => {
+    await askTimes(5, from, address);
+    return used.size;
   };
   expect(await connectionsAfterRetries(first)).toBe(2);
   expect(await connectionsAfterRetries(second)).toBe(2);
@@ -116,50 +137,66 @@ test('each peer loses at most one connection per second', async () => {
   expect(await connectionsAfterRetries(first)).toBe(3);
 });
 
-test('a foreign reply does not cut a request on another connection to the peer', async () => {
-  const { server, address } = await watched();
+test('no request is given a connection that is still closing', async () => {
+  const { address, used } = await watched(notFound);
   const from = await client();
-  const inFlight = ask(from, address);
-  const held = await nextResponse(server);
-  const failure = rejection(ask(from, address));
-  notFound(await nextResponse(server));
-  await failure;
-  await settle();
-  reply(held, 200, TYPE, SNAPSHOT);
-  expect(await inFlight).toEqual(SNAPSHOT);
+  rechecks.mockResolvedValueOnce().mockResolvedValueOnce();
+  await Promise.allSettled([ask(from, address), ask(from, address)]);
+  expect(used.size).toBe(2);
+  expect(await askTimes(2, from, address)).toEqual(['BAD_REPLY', 'BAD_REPLY']);
 });
 
-test('a connection that is retired while in use finishes its request, and then closes', async () => {
-  const { server, address, sockets } = await watched();
-  const connected = vi.spyOn(PeerAgent.prototype, 'createConnection');
-  const inFlight = ask(await client(), address);
-  const held = await nextResponse(server);
-  const agent = connected.mock.contexts[0] as PeerAgent;
-  const [socket] = Object.values(agent.sockets).flat();
-  expect(agent.retire(socket!, address)).toBe(true);
-  reply(held, 200, TYPE, SNAPSHOT);
-  const closed = once(sockets[0]!, 'end');
-  expect(await inFlight).toEqual(SNAPSHOT);
-  await closed;
-});
+describe('If the peer has a host name, after a foreign reply', () => {
+  const MOVED = [{ address: '127.0.0.2', family: 4 }];
 
-test('a retired connection does not count as free for the requests to a throttled peer', async () => {
-  const { server, address, sockets } = await watched();
-  const from = await client();
-  const overdue = [];
-  const deadline = new AbortController();
-  while (overdue.length <= THROTTLE_AT) {
-    void rejection(from.request(address, PEER, { signal: deadline.signal }));
-    overdue.push(await nextResponse(server));
+  /** Answers the first request with 502. The next lookup gives `addresses`. */
+  async function afterForeignReply(addresses: () => Promise<unknown>) {
+    const { server, used, address } = await watched();
+    const from = await client({ address: () => address.replace('127.0.0.1', 'billing-0.test') });
+    const failure = rejection(ask(from, 'b'));
+    const res = await nextResponse(server);
+    lookup.mockClear().mockImplementationOnce(addresses);
+    reply(res, 502, 'text/html');
+    expect(await failure).toMatchObject({ code: 'UNREACHABLE' });
+    return { server, used, from };
   }
-  deadline.abort();
-  const waiting = ask(from, address);
-  server.on('request', (_, res) => reply(res, 200, TYPE, SNAPSHOT));
-  notFound(overdue[0]);
-  await once(sockets[0]!, 'close');
-  reply(overdue[1], 200, TYPE);
-  expect(await waiting).toEqual(SNAPSHOT);
-  expect(sockets).toHaveLength(THROTTLE_AT + 1);
+
+  test.each([
+    ['is closed if the name has moved', async () => MOVED, 2],
+    ['is kept if the name still has that address', async () => [...MOVED, ...LOOPBACK], 1],
+    ['is kept during a DNS outage', () => Promise.reject(new Error('no DNS server')), 1],
+  ])('the connection %s', async (_, addresses, connections) => {
+    const { server, used, from } = await afterForeignReply(addresses);
+    await rechecksEnded();
+    server.on('request', (_, res) => reply(res, 200, TYPE, SNAPSHOT));
+    expect(await ask(from, 'b')).toEqual(SNAPSHOT);
+    expect(used.size).toBe(connections);
+  });
+
+  test('the name is looked up again a second later, when a cache may have expired', async () => {
+    const { server, used, from } = await afterForeignReply(async () => LOOPBACK);
+    server.on('request', (_, res) => notFound(res));
+    await askTimes(3, from, 'b');
+    expect(lookup.mock.calls.map(([host]) => host)).toEqual(['billing-0.test']);
+    lookup.mockResolvedValueOnce(MOVED);
+    vi.advanceTimersByTime(1_000);
+    await askTimes(2, from, 'b');
+    expect(used.size).toBe(2);
+  });
+
+  test('a slow lookup delays no request, and a request in flight ends before its connection closes', async () => {
+    const answer = gate();
+    const { server, used, from } = await afterForeignReply(() => answer.shut.then(() => MOVED));
+    const inFlight = ask(from, 'b');
+    const res = await nextResponse(server);
+    expect(used.size).toBe(1);
+    const closed = once(res.socket, 'end');
+    answer.open();
+    await rechecksEnded();
+    reply(res, 200, TYPE, SNAPSHOT);
+    expect(await inFlight).toEqual(SNAPSHOT);
+    await closed;
+  });
 });
 
 describe('NacosTransport', () => {
@@ -170,13 +207,12 @@ describe('NacosTransport', () => {
 
   /** Sends `request` to the peer `b` twice. */
   async function connectionsFor(request: RaftRequest, answer: Respond): Promise<number> {
-    const { address, sockets } = await watched(answer);
+    const { address, used } = await watched(answer);
     const from = new NacosTransport({ listen: false, address: () => address });
     cleanups.push(() => from.stop());
     await from.start('client', answerPeer);
-    await Promise.allSettled([ask(from, 'b', request)]);
-    await Promise.allSettled([ask(from, 'b', request)]);
-    return sockets.length;
+    await askTimes(2, from, 'b', request);
+    return used.size;
   }
 
   test.each<[string, RaftRequest, Respond]>([
@@ -186,7 +222,7 @@ describe('NacosTransport', () => {
     ["another member's reply to a heartbeat", BEAT, (res) => reply(res, 200, JSON_TYPE, { ip: 'c' })],
     ["another member's vote", VOTE, (res) => reply(res, 200, JSON_TYPE, { ip: 'c' })],
     ["another member's state", PEER, (res) => reply(res, 200, JSON_TYPE, { ip: 'c' })],
-  ])('opens a new connection after %s', async (_, request, answer) => {
+  ])('uses a new connection after %s', async (_, request, answer) => {
     expect(await connectionsFor(request, answer)).toBe(2);
   });
 
