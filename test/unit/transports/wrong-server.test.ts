@@ -219,6 +219,7 @@ describe('NacosTransport', () => {
     ['status 404', BEAT, notFound],
     ["a proxy's 502", PUBLISH, (res) => reply(res, 502, 'text/html')],
     ['a web page', BEAT, (res) => res.end('<html>')],
+    ['foreign JSON', BEAT, (res) => reply(res, 200, JSON_TYPE, { ip: {} })],
     ["another member's reply to a heartbeat", BEAT, (res) => reply(res, 200, JSON_TYPE, { ip: 'c' })],
     ["another member's vote", VOTE, (res) => reply(res, 200, JSON_TYPE, { ip: 'c' })],
     ["another member's state", PEER, (res) => reply(res, 200, JSON_TYPE, { ip: 'c' })],
