@@ -1,0 +1,22 @@
+import { afterEach, expect, test, vi } from 'vitest';
+import { refuseOutsideDevelopment } from '../../../src/runtime/development.js';
+
+afterEach(() => vi.unstubAllEnvs());
+
+test.for(['development', 'test', 'test '])('NODE_ENV=%j allows an unsafe setup', (name) => {
+  vi.stubEnv('NODE_ENV', name);
+  expect(() => refuseOutsideDevelopment('unsafe')).not.toThrow();
+});
+
+test.for([undefined, '', 'production', 'staging', 'dev', 'latest'])(
+  'NODE_ENV=%j refuses an unsafe setup, and names the production remedy first',
+  (name) => {
+    vi.stubEnv('NODE_ENV', name);
+    expect(() => refuseOutsideDevelopment('there is no secret. Set one')).toThrow(
+      expect.objectContaining({
+        code: 'BAD_OPTION',
+        message: 'there is no secret. Set one. For local development, set NODE_ENV=development',
+      }),
+    );
+  },
+);
