@@ -5,7 +5,7 @@ import { type Agreement, agreementOf, type Finding, findingOf } from '../runtime
 import { describeExcused } from '../runtime/gate/excused-groups.js';
 import { judgeVoters } from '../runtime/gate/verdict.js';
 import { sanitize } from '../runtime/reporting/printable.js';
-import { parseEndpoint } from '../transports/http/wire.js';
+import { parseEndpoint } from '../transports/shared/endpoint.js';
 import type { View } from '../wire/state-view.js';
 import type { ReportedHealth } from '../wire/voting-status.js';
 import { type Address, readAddress, rejectCredentials } from './address.js';

@@ -4,7 +4,7 @@ import { hostname, networkInterfaces } from 'node:os';
 import { checkOption, RaftError } from '../core/errors.js';
 import type { Member } from '../core/membership.js';
 import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
-import { type Endpoint, isLoopback, parseEndpoint } from '../transports/http/wire.js';
+import { type Endpoint, isLoopback, parseEndpoint } from '../transports/shared/endpoint.js';
 import type { Environment } from './parse.js';
 
 /** Turns `http://host:port/` into `host:port`. */

@@ -7,7 +7,7 @@ import type { Transport } from '../runtime/transport.js';
 import { HttpTransport } from '../transports/http/http.js';
 import { ignoredBindWarnings } from '../transports/http/mistakes.js';
 import type { HttpTlsOptions, HttpTransportOptions } from '../transports/http/options.js';
-import { type Endpoint, isLoopback } from '../transports/http/wire.js';
+import { type Endpoint, isLoopback } from '../transports/shared/endpoint.js';
 import { parseBind, resolveBind, toEndpoint } from './address.js';
 import { secretWarnings } from './mistakes.js';
 import type { EnvOptions } from './options.js';

@@ -1,11 +1,11 @@
 import { checkOption, RaftError } from '../core/errors.js';
 import type { RaftGroup } from '../host/group.js';
 import type { RaftNode } from '../node/node.js';
-import { CallLimit } from '../replicas/call-limit.js';
 import { checkBothInMemory } from '../replicas/memory/record.js';
 import type { SharedRecord } from '../replicas/record.js';
 import { isSameLocation } from '../replicas/record-location.js';
 import type { Replica } from '../replicas/replica.js';
+import { CallLimit } from '../runtime/call-limit.js';
 import type { Clock } from '../runtime/clock.js';
 import type { LeasedRuns } from '../runtime/jobs/leased-runs.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';

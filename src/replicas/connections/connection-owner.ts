@@ -1,8 +1,8 @@
+import { CallLimit } from '../../runtime/call-limit.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { detached } from '../../runtime/process/async-context.js';
 import { reasonOf } from '../../runtime/reason.js';
 import { abortable } from '../abortable.js';
-import { CallLimit } from '../call-limit.js';
 import { LoginBackoff } from './login-backoff.js';
 
 /**

@@ -1,6 +1,6 @@
 import { isBuiltIn } from '../../runtime/built-in.js';
+import { CallLimit } from '../../runtime/call-limit.js';
 import { abortable } from '../abortable.js';
-import { CallLimit } from '../call-limit.js';
 import { LOGIN_TIMEOUT_MS, type OwnedConnection } from '../connections/connection-owner.js';
 import {
   type Client,

@@ -1,6 +1,6 @@
+import { CallLimit } from '../../runtime/call-limit.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { abortable } from '../abortable.js';
-import { CallLimit } from '../call-limit.js';
 import { hasAcquireListener } from './acquire-watch.js';
 import { Checkout } from './checkout.js';
 import { Connection } from './connection.js';

@@ -1,6 +1,6 @@
 import type { RaftNode } from '../../node/node.js';
 import type { DatumListener } from '../../node/registry/watchers.js';
-import type { CallLimit } from '../../replicas/call-limit.js';
+import type { CallLimit } from '../../runtime/call-limit.js';
 import { errorField } from '../../runtime/errors.js';
 import { HANDOVER } from '../../runtime/health/waits.js';
 import { withEntries } from './recent.js';

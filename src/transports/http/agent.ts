@@ -5,7 +5,7 @@ import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import { connect } from '../shared/connect.js';
 import { addressesOf } from '../shared/dns.js';
-import type { Endpoint } from './wire.js';
+import type { Endpoint } from '../shared/endpoint.js';
 
 /**
  * How long to keep a connection that has never been used, in ms. raftbeat's server closes such a connection

@@ -6,6 +6,7 @@ import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { declareOpen } from '../../runtime/open-endpoints.js';
 import { grantingSchedules } from '../../runtime/operations/command.js';
 import type { Receive, RequestOptions, Transport } from '../../runtime/transport.js';
+import { checkEndpoint } from '../shared/endpoint.js';
 import {
   closeAfter,
   jsonResponse,
@@ -33,7 +34,6 @@ import {
 import { OwnCertificate } from './own-certificate.js';
 import { type HttpListener, listenerFor } from './server.js';
 import { TlsReloader } from './tls-reloader.js';
-import { checkEndpoint } from './wire.js';
 
 /** The parts of a running transport. */
 export interface HttpParts {

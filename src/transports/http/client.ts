@@ -3,6 +3,7 @@ import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { parseJson } from '../../wire/parse-json.js';
 import type { SchedulesRequest } from '../../wire/schedules.js';
+import { type Endpoint, parseEndpoint } from '../shared/endpoint.js';
 import { aborted, stopped } from '../shared/rpc-channel.js';
 import { PeerAgent, type PeerRequestOptions } from './agent.js';
 import { AUTH_HEADER, type Signature } from './auth.js';
@@ -17,15 +18,7 @@ import {
 } from './client-errors.js';
 import type { HttpSettings } from './options.js';
 import { type Permit, RequestLimiter } from './request-limiter.js';
-import {
-  CONTENT_TYPE,
-  type Endpoint,
-  encodeHeader,
-  MISDIRECTED,
-  mediaType,
-  parseEndpoint,
-  TO_HEADER,
-} from './wire.js';
+import { CONTENT_TYPE, encodeHeader, MISDIRECTED, mediaType, TO_HEADER } from './wire.js';
 
 /**
  * The client's keep-alive timeout, in ms. It is longer than any sensible heartbeat interval, and half of the

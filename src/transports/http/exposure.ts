@@ -2,8 +2,8 @@
 import type { Server, Socket } from 'node:net';
 import type { TLSSocket, TlsOptions } from 'node:tls';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
+import { isLoopback } from '../shared/endpoint.js';
 import type { HttpTransportOptions } from './options.js';
-import { isLoopback } from './wire.js';
 
 /**
  * Returns the server's address if the server listens beyond loopback and does not require client

@@ -8,6 +8,7 @@ import { createServer as createHttpsServer, Server as TlsServer } from 'node:htt
 import type { Socket } from 'node:net';
 import type { SecureContextOptions, TlsOptions } from 'node:tls';
 import { RaftError } from '../../core/errors.js';
+import { checkEndpoint, type Endpoint, parseEndpoint } from '../shared/endpoint.js';
 import {
   closeAfter,
   jsonResponse,
@@ -23,7 +24,6 @@ import { ConnectionTracker } from './connections.js';
 import type { HttpTransportOptions } from './options.js';
 import type { ServedTls } from './own-certificate.js';
 import { type StoppedPath, StoppedPaths } from './stopped-paths.js';
-import { checkEndpoint, type Endpoint, parseEndpoint } from './wire.js';
 
 /**
  * The timeout for receiving a request or completing a TLS handshake, in ms. It can be short because a

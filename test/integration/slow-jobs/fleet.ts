@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { transformSync } from 'esbuild';
-import { CallLimit } from '../../../src/replicas/call-limit.js';
+import { CallLimit } from '../../../src/runtime/call-limit.js';
 import type { Workspace } from '../../docs/workspace.js';
 import { freeAddresses } from '../../support/ports.js';
 import { type Run, until } from '../../support/runs.js';

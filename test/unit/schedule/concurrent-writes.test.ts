@@ -1,7 +1,7 @@
 import { controlSchedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { CallLimit } from '../../../src/replicas/call-limit.js';
+import { CallLimit } from '../../../src/runtime/call-limit.js';
 import { RecordStore } from '../../../src/schedule/state/record-store.js';
 import { INITIAL, type State } from '../../../src/schedule/state/state.js';
 import { inRegistry } from '../../../src/schedule/state/store.js';
