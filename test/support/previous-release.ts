@@ -28,6 +28,7 @@ export const RELEASED = [
   '1.0.0-rc.9',
   '1.0.0-rc.10',
   '1.0.0-rc.11',
+  '1.0.0-rc.12',
 ] as const;
 export type Release = (typeof RELEASED)[number];
 
