@@ -98,7 +98,7 @@ export class Jobs {
 
   #run({ options, call, type, key }: Job, record: ScheduleOptions['record']): Promise<void> {
     return options === undefined
-      ? this.#elector.whileLeader(call, { retry: true, name: `${type.name}.${String(key)}` })
+      ? this.#elector.whileLeader(call, { name: `${type.name}.${String(key)}` })
       : this.#schedule({ ...options, record }, call);
   }
 

@@ -94,13 +94,14 @@ export interface Elector {
    *
    * Nothing runs until you call `start()` on the node, replica or host.
    *
-   * If the job throws, leadership is handed over and this call rejects. With `retry`, the elector emits
-   * `error` instead and runs the job again. If the job throws after its signal was aborted, the error is only
-   * emitted, as `LISTENER_FAILED`. An `AbortError` or the signal's reason is ignored.
+   * If the job throws, the elector emits `error`, hands over leadership, and runs the job again after a
+   * backoff. With `retry: false`, this call rejects instead. If the job throws after its signal was aborted, the
+   * error is only emitted, as `LISTENER_FAILED`. An `AbortError` or the signal's reason is ignored.
    *
    * The job runs in the `AsyncLocalStorage` context of this call. Heartbeats and event listeners do not.
    *
-   * @throws the job's error, or RaftError `STORE_FAILED` or `INTERNAL` if a failure stops the elector
+   * @throws RaftError `STORE_FAILED` or `INTERNAL` if a failure stops the elector; with `retry: false`, the
+   *   job's error
    *
    * @example
    * ```ts
@@ -111,7 +112,7 @@ export interface Elector {
    *     console.log('polling with token', fencingToken);
    *     await sleep(1_000, undefined, { signal });
    *   }
-   * }, { retry: true });
+   * });
    * ```
    */
   whileLeader(job: (context: LeaderContext) => unknown, options?: JobOptions): Promise<void>;

@@ -22,7 +22,7 @@ export interface WatchedJob {
 export interface Work {
   /** Includes the closed jobs whose function has not ended. */
   readonly jobs: ReadonlySet<WatchedJob>;
-  /** Whether a job has failed without `retry`, and the application has registered no other work since. */
+  /** Whether a job has failed with `retry: false`, and the application has registered no other work since. */
   hasAbandonedJob(): boolean;
   /** Whether a job or schedule hangs, or a job waits for its retry. */
   hasFault(): boolean;
@@ -119,7 +119,7 @@ export class FailurePolicy {
   }
 
   /**
-   * Records that a job without `retry` has thrown, and returns whether to hand over. No cooldown applies, because
+   * Records that a job with `retry: false` has thrown, and returns whether to hand over. No cooldown applies, because
    * the process is likely to exit when `whileLeader` rejects.
    */
   onFinalFailure(): boolean {

@@ -17,7 +17,7 @@ const PROMPT_HEARTBEATS = 2.5;
 const MAX_COOLDOWN = 60;
 
 /**
- * After a job without `retry` has failed, failovers are initially at least this many election timeouts apart.
+ * After a job with `retry: false` has failed, failovers are initially at least this many election timeouts apart.
  * The interval doubles after each failover.
  */
 const FIRST_REPEAT = 20;
@@ -96,7 +96,7 @@ export class JobFailover {
   }
 
   /**
-   * Decides whether to hand over leadership again, when this node is re-elected after a job without `retry`
+   * Decides whether to hand over leadership again, when this node is re-elected after a job with `retry: false`
    * has failed. If this returns true, the caller must hand over.
    *
    * @param isIdle whether a handover would interrupt no other work

@@ -42,13 +42,14 @@ export interface JobOptions extends WaitOptions {
    * backoff starts at 2 election timeouts and doubles with each failure, up to 20. A scheduled run in progress
    * delays the handover; see "Failed jobs" in protocol.md.
    *
-   * With `false`, `whileLeader` rejects. If you catch the error, call `whileLeader` again with the same
-   * function. Until then, this node warns with `JOB_NOT_RUNNING` whenever it leads, and hands over less and
-   * less often. A single node stays the leader, and also emits `JOB_FAILED`.
+   * With `false`, `whileLeader` rejects, so an outage that the job meets on every node can end every process.
+   * If you catch the error, call `whileLeader` again with the same function. Until then, this node warns with
+   * `JOB_NOT_RUNNING` whenever it leads, and hands over less and less often. A single node stays the leader,
+   * and also emits `JOB_FAILED`.
    *
-   * @default false
+   * @default true
    */
-  readonly retry?: boolean;
+  readonly retry?: boolean | undefined;
 }
 
 export type JobFunction = (context: LeaderContext) => unknown;

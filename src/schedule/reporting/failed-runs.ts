@@ -36,7 +36,7 @@ export class FailedRuns {
     streak.isReported = true;
     this.#warn({
       code: 'SCHEDULE_KEEPS_FAILING',
-      message: `${count} scheduled runs in a row have failed on this instance, the last one of schedule ${JSON.stringify(schedule)}. A failed run does not move leadership. If the cause may be local, such as a broken connection pool, add a whileLeader job with retry: true (@WhileLeader in NestJS) that checks it every ten seconds and throws, so that another instance takes over`,
+      message: `${count} scheduled runs in a row have failed on this instance, the last one of schedule ${JSON.stringify(schedule)}. A failed run does not move leadership. If the cause may be local, such as a broken connection pool, add a whileLeader job (@WhileLeader in NestJS) that checks it every ten seconds and throws, so that another instance takes over`,
     });
   }
 
