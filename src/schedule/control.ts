@@ -39,8 +39,8 @@ export interface ScheduleControl {
    * starts after that run has finished. The extra run does not affect the times of regular runs.
    *
    * The run gets the usual attempts. If another run is waiting for a retry, that run gets its remaining attempts
-   * first, after the short default delays. To retry a waiting run now, pass its `scheduledAt`. That ends its wait
-   * from `retryDelaysMs`, and adds no further run.
+   * first, after a short backoff. To retry a waiting run now, pass its `scheduledAt`. That ends its wait, and adds
+   * no further run. If the schedule sets `maxAttempts` but not `retryDelaysMs`, it is an extra run instead.
    *
    * @returns the run's `scheduledAt`, without waiting for the run
    * @throws RaftError `BUSY` if an earlier request has not started yet

@@ -5,11 +5,15 @@ import { checkValues, ignoredValues, maxCatchUpOf, unknownOptions } from './opti
 import type { HistoryMode } from './state/recent.js';
 import type { ScheduleOptions } from './types.js';
 
+/** The first retry covers a glitch, and the second one outlasts a restart of whatever the job needs. */
+const DEFAULT_RETRY_DELAYS_MS: readonly number[] = [1_000, 600_000];
+
 export interface ResolvedSchedule extends Pick<ScheduleOptions, 'name' | 'record' | 'runLeaseMs' | 'signal'> {
   readonly calendar: Calendar;
   readonly maxAttempts: number;
   /** Whether attempts that a graceful handover cut short are exempt from `maxAttempts`. */
   readonly excusesHandovers: boolean;
+  /** Empty if every retry follows the backoff. */
   readonly retryDelaysMs: readonly number[];
   /** Undefined unless the application has chosen one. */
   readonly historyMode: HistoryMode | undefined;
@@ -48,14 +52,15 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     timeoutMs = Infinity,
     signal,
   } = options;
-  const retryDelaysMs = ignored.has('retryDelaysMs') ? undefined : options.retryDelaysMs;
+  const given = ignored.has('retryDelaysMs') ? undefined : options.retryDelaysMs;
+  const retryDelaysMs = given ?? (maxAttempts === undefined ? DEFAULT_RETRY_DELAYS_MS : []);
   return {
     name,
     calendar: new Calendar(cron, timeZone),
     record,
-    maxAttempts: maxAttempts ?? (retryDelaysMs === undefined ? 3 : retryDelaysMs.length + 1),
+    maxAttempts: maxAttempts ?? retryDelaysMs.length + 1,
     excusesHandovers: maxAttempts === undefined,
-    retryDelaysMs: [...(retryDelaysMs ?? [])],
+    retryDelaysMs: [...retryDelaysMs],
     // An unknown value could be a failed attempt to keep errors out of the state.
     historyMode: ignored.has('history') ? 'no-errors' : options.history,
     maxCatchUp: maxCatchUpOf(catchUp),

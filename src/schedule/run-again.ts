@@ -55,7 +55,7 @@ function withRerun(schedule: Registration, state: State, ms: number): State {
         'BUSY',
         `attempt ${run.attempt} of the run for ${iso(ms)} is in progress; wait for its result`,
       );
-    // The retry is the requested run. A request ends a configured wait, but would follow a default one.
+    // The retry is the requested run. A request ends a wait of `retryDelaysMs`, but would follow a backoff.
     if (schedule.retryDelaysMs.length === 0) return state;
   } else if (awaitsCatchUp(schedule, state, ms)) {
     const advice = pausedAtMs === undefined ? 'wait for the leader' : 'resume the schedule';

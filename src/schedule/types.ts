@@ -57,12 +57,13 @@ export interface ScheduleOptions {
   /**
    * How long to wait after each attempt that fails or times out, in ms. The last delay repeats if
    * `maxAttempts` allows more attempts. A wait ends early when the next run is due or `runNow` is called, but
-   * is never cut below the default backoff.
+   * is never cut below the backoff, which starts at 1 s and doubles up to 1 minute.
    *
    * For example, if an hourly job fails at 01:00 with a two-hour delay, it is retried at 02:00, just before the
-   * 02:00 run. These delays do not apply after a crash or a handover, because the job itself did not fail.
+   * 02:00 run. An attempt that a crash or a handover cut short is retried after the backoff instead, because
+   * the job itself did not fail.
    *
-   * @default 1 s, doubling up to 1 minute
+   * @default `[1_000, 600_000]`, or the backoff if `maxAttempts` is set
    */
   readonly retryDelaysMs?: readonly number[] | undefined;
   /**

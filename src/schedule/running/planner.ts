@@ -21,7 +21,7 @@ import {
 } from '../state/state.js';
 import type { Transition } from '../state/transition.js';
 import { countsFromMs, restoredState } from './restore.js';
-import { attemptLimit, defaultDelayMs, failedRun, retryDelayMs } from './retries.js';
+import { attemptLimit, backoffMs, failedRun, retryDelayMs } from './retries.js';
 import { replacesFromMs } from './switch.js';
 
 /** The interval between warnings that a schedule's stored time is in the future. */
@@ -197,8 +197,8 @@ export class Planner {
       const interrupted = failedRun(this.#schedule, run, 'interrupted', { now, nextDueMs });
       return end(interrupted, 'has no recorded result', NO_RESULT_CAUSES);
     }
-    // Give up if the attempt limit has been lowered since the retry was planned, or if an older release has
-    // planned it despite a cancel.
+    // Give up if the attempt limit has been lowered since the retry was planned, or if the stored state has
+    // a retry despite a cancel.
     const isOver = run.attempt >= limit || isCanceled(state, run);
     return isOver ? end({ ...run, retryAtMs: null }, 'did not succeed') : null;
   }
@@ -208,7 +208,7 @@ export class Planner {
     const otherRunMs = state.requestedRunAtMs === undefined ? this.#schedule.seen.nextDueMs - now : 0;
     const waitMs = this.#backoffLeftMs(run, (run.retryAtMs ?? now) - now, otherRunMs);
     if (waitMs > 0) return { untilMs: now + Math.ceil(waitMs) };
-    // An operator who asks for the run that waits for a configured delay means this retry, not a further run.
+    // An operator who asks for the run that waits for `retryDelaysMs` means this retry, not a further run.
     const isSameRun = this.#schedule.retryDelaysMs.length > 0 && state.requestedRunAtMs === run.scheduledAtMs;
     const write = this.#claim(isSameRun ? { ...state, requestedRunAtMs: undefined } : state, run);
     return this.#skipMissed(write, state, now);
@@ -219,7 +219,7 @@ export class Planner {
    * times are too late if the node that stored them had a fast clock.
    *
    * @param storedMs the time until the stored `retryAtMs`
-   * @param otherRunMs the time until another run is due, which cuts the wait down to the default delay
+   * @param otherRunMs the time until another run is due, which cuts the wait down to the backoff
    */
   #backoffLeftMs(run: Run, storedMs: number, otherRunMs: number): number {
     const clock = this.#clock;
@@ -227,7 +227,7 @@ export class Planner {
       this.#backoff = { attemptId: run.attemptId, since: clock.now() };
     const seenMs = clock.now() - this.#backoff.since;
     const waitedMs = Math.max(seenMs, clock.wallNow() - (run.finishedAtMs ?? Infinity));
-    const cutMs = Math.max(otherRunMs, defaultDelayMs(run) - waitedMs);
+    const cutMs = Math.max(otherRunMs, backoffMs(run) - waitedMs);
     return Math.min(storedMs, retryDelayMs(this.#schedule, run) - seenMs, cutMs);
   }
 
@@ -276,7 +276,7 @@ export class Planner {
     return wasDelayed && wasShort && now - tick <= this.#schedule.failoverMs;
   }
 
-  /** Whether `run` is a manual run, or a retry after a configured delay, which can last until the next run is due. */
+  /** Whether `run` is a manual run, or a retry after `retryDelaysMs`, which can last until the next run is due. */
   #isExtra({ attempt, result, isManual }: Run): boolean {
     // A pending run has given back the attempt that it claimed.
     const isRetry = attempt > (result === 'pending' ? 0 : 1);
@@ -289,7 +289,7 @@ export class Planner {
     const endMs = run.finishedAtMs ?? run.startedAtMs;
     if (run.retryAtMs === null) return endMs;
     // After a timeout, the schedule also waits for the job to return, and that time is not stored.
-    return run.result === 'timedOut' ? now : endMs + defaultDelayMs(run);
+    return run.result === 'timedOut' ? now : endMs + backoffMs(run);
   }
 
   /**

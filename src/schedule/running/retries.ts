@@ -15,19 +15,19 @@ export function attemptLimit({ maxAttempts, excusesHandovers }: Limit, run: Run,
   return maxAttempts + (excusesHandovers && !isNextDue ? (run.handovers ?? 0) : 0);
 }
 
-/** Returns the default delay before `run` is retried. It doubles with each failure. */
-export function defaultDelayMs(run: Run): number {
+/** Returns the delay before `run` is retried if `retryDelaysMs` does not apply. It doubles with each failure. */
+export function backoffMs(run: Run): number {
   return Math.min(1_000 * 2 ** earlierFailures(run), 60_000);
 }
 
 /**
  * Returns the delay before `run` is retried, unless other work cuts it short. An interruption says nothing
- * about the job's dependencies, so it always gets the default delay.
+ * about the job's dependencies, so it always gets the backoff.
  */
 export function retryDelayMs({ retryDelaysMs }: Delays, run: Run): number {
   const hasFailed = run.result === 'failed' || run.result === 'timedOut';
   const configuredMs = retryDelaysMs[earlierFailures(run)] ?? retryDelaysMs.at(-1);
-  return hasFailed && configuredMs !== undefined ? configuredMs : defaultDelayMs(run);
+  return hasFailed && configuredMs !== undefined ? configuredMs : backoffMs(run);
 }
 
 /**
@@ -42,7 +42,7 @@ export function failedRun(
 ): Run {
   const ended = { ...run, result, finishedAtMs: now, retryAtMs: null };
   if (run.attempt >= attemptLimit(schedule, run, now >= nextDueMs)) return ended;
-  const delayMs = Math.min(retryDelayMs(schedule, ended), Math.max(nextDueMs - now, defaultDelayMs(run)));
+  const delayMs = Math.min(retryDelayMs(schedule, ended), Math.max(nextDueMs - now, backoffMs(run)));
   return { ...ended, retryAtMs: now + delayMs };
 }
 
