@@ -9,14 +9,11 @@ import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { AnyKind } from '../runtime/reporting/logger.js';
 import { ignoredValues } from '../schedule/option-rules.js';
 import { resolveSchedule } from '../schedule/options.js';
-import { minRunLeaseMs } from '../schedule/registration.js';
 import { startSchedule } from '../schedule/start.js';
 import type { ScheduleContext, ScheduleOptions } from '../schedule/types.js';
 import { warnOfSecondStart } from './second-start.js';
 
 export type { ScheduleContext, ScheduleOptions } from '../schedule/types.js';
-
-const DEFAULT_RUN_LEASE_MS = 60_000;
 
 /** The result of {@link startJobs}: a started `Replica` with one more method. */
 export interface Jobs extends Replica {
@@ -24,11 +21,11 @@ export interface Jobs extends Replica {
    * Runs `job` on the leader at each time that matches `cron`, until the replica stops or `signal` aborts. Call
    * it on every instance. An asynchronous job must return its promise, or it counts as completed at once.
    *
-   * The options are those of `schedule` from `raftbeat/schedule`, with two different defaults:
+   * The options are those of `schedule` from `raftbeat/schedule`. The default `record` is beside the lease, and
+   * has the lease's name followed by `-schedules`.
    *
-   * - `runLeaseMs` is 60 s, or two election timeouts if that is longer. A run therefore finishes where it
-   *   started, and `stop()` waits for it. Set `timeoutMs` far above your longest run, in case one hangs.
-   * - `record` is beside the lease, and has the lease's name followed by `-schedules`.
+   * A run finishes where it started, and `stop()` waits for it; see `runLeaseMs`. Set `timeoutMs` far above your
+   * longest run, in case one hangs.
    *
    * A failed run is reported by an `error` event. A fatal error of the replica is an unhandled rejection.
    *
@@ -66,13 +63,12 @@ export async function startJobs(options: ReplicaOptions<AnyKind>): Promise<Jobs>
   const { host, generation } = SCHEDULING.of(replica);
   const firstGeneration = generation();
   const hasStopped = (): boolean => generation() !== firstGeneration && !replica.metrics().isRunning;
-  const defaultLeaseMs = Math.max(DEFAULT_RUN_LEASE_MS, minRunLeaseMs(host));
   const schedule: Jobs['schedule'] = (given, job) => {
     const resolved = resolveSchedule(given);
     // These two only warn, because earlier versions accepted them as unknown options.
     const invalid = ignoredValues(given).find(({ name }) => name !== 'maxAbandoned' && name !== 'firstRun');
     if (invalid !== undefined) throw new RaftError('BAD_OPTION', invalid.problem);
-    const { name, record = recordBeside(lease, name), runLeaseMs = defaultLeaseMs } = resolved;
+    const { name, record = recordBeside(lease, name) } = resolved;
     // A signal can stop the replica while the program is still starting. A schedule would keep that process alive.
     if (hasStopped()) {
       const message = `schedule ${JSON.stringify(name)} is ignored, because the replica has stopped. To restart, await start() before you register it`;
@@ -80,7 +76,7 @@ export async function startJobs(options: ReplicaOptions<AnyKind>): Promise<Jobs>
     }
     // This rejects only if the replica fails. Leave that unhandled, so that the process ends instead of
     // serving without its jobs.
-    void startSchedule(replica, given, { ...resolved, record, runLeaseMs }, job);
+    void startSchedule(replica, given, { ...resolved, record }, job);
   };
   warnOfSecondStart(replica, options);
   await replica.start();

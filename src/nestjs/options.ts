@@ -64,7 +64,7 @@ export interface RaftbeatOptions {
   /**
    * Defaults for all scheduled methods, and the `record` for their state, which a replica needs. A
    * function creates the record only if the module is enabled, so that tests can mock the database. With a
-   * record, also set `runLeaseMs: 60_000`, so that a deploy does not interrupt a long run.
+   * record, a deploy does not interrupt a run; see `runLeaseMs`.
    */
   readonly schedules?:
     | (CronDefaults & { readonly record?: SharedRecord | (() => SharedRecord) | undefined })

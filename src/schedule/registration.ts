@@ -79,6 +79,8 @@ export interface ActiveRunner {
 
 /** Represents one `schedule` call, and holds everything that the schedule's runner and controls need. */
 export interface Registration extends ResolvedSchedule {
+  /** Unlike the option, this includes the default, and is undefined if the schedule has no run lease. */
+  readonly runLeaseMs: number | undefined;
   readonly job: (context: ScheduleContext) => unknown;
   /** The default depends on the transport, which may not have started when the schedule is registered. */
   readonly currentHistoryMode: () => HistoryMode;
@@ -120,6 +122,8 @@ export interface Registration extends ResolvedSchedule {
  */
 const MAX_REGISTRY_WRITES = 200;
 
+const DEFAULT_RUN_LEASE_MS = 60_000;
+
 const sharedByHost = new WeakMap<ScheduleHost, Shared>();
 
 /**
@@ -142,7 +146,7 @@ export function register(
     );
   const shared = sharedOf(host);
   const openStore = storeOpener(raft, name, options);
-  checkRunLease(host, options);
+  const runLeaseMs = runLeaseOf(host, options);
   const failoverMs = handoverMs + 4 * timing.leaderTimeoutMs;
   const isStatePublic = (): boolean => options.record === undefined && registry?.isPublic() === true;
   const events: { emit(name: 'error', error: RaftError): unknown } = raft;
@@ -151,6 +155,7 @@ export function register(
   const registration: Registration = {
     ...options,
     name,
+    runLeaseMs,
     job,
     currentHistoryMode: () => options.historyMode ?? (isStatePublic() ? 'no-errors' : 'full'),
     instance,
@@ -159,8 +164,8 @@ export function register(
     failoverMs,
     leaderTerm: () => raft.leader?.term ?? null,
     latestTerm: () => raft.term,
-    store: openStore(),
-    openStore,
+    store: openStore(runLeaseMs),
+    openStore: () => openStore(runLeaseMs),
     activation,
     seen: new SeenState(options.calendar, clock, failoverMs, activation),
     inDoubt: previous?.inDoubt ?? new WritesInDoubt(),
@@ -196,36 +201,33 @@ export function findRegistration(raft: ScheduleTarget, name: string): Registrati
   return sharedByHost.get(host)?.registrations.get(namePrefix + name);
 }
 
-/** Returns the shortest run lease that outlasts a failover. */
-export function minRunLeaseMs(host: ScheduleHost): number {
-  return 2 * host.options.timing.leaderTimeoutMs;
-}
-
-function checkRunLease(host: ScheduleHost, { name, record, runLeaseMs }: ResolvedSchedule): void {
-  if (runLeaseMs === undefined) return;
+/**
+ * Returns the length of the schedule's run lease, or undefined if it has none.
+ * @throws RaftError `BAD_OPTION`
+ */
+function runLeaseOf(host: ScheduleHost, { name, record, runLeaseMs }: ResolvedSchedule): number | undefined {
+  // A shorter run lease may not outlast a failover.
+  const minMs = 2 * host.options.timing.leaderTimeoutMs;
+  if (runLeaseMs === 0) return undefined;
+  if (runLeaseMs === undefined) return record && Math.max(DEFAULT_RUN_LEASE_MS, minMs);
   if (record === undefined)
     throw new RaftError(
       'BAD_OPTION',
       `runLeaseMs: schedule ${JSON.stringify(name)} needs a record, because a stopped node cannot write to the registry. Pass a record, or remove runLeaseMs. Without it, a deploy aborts the job's signal at once; if the job ignores its signal, raise handoverMs above its duration`,
     );
-  if (host.leasedRuns === undefined)
-    throw new RaftError(
-      'BAD_OPTION',
-      'runLeaseMs: the elector comes from an older copy of raftbeat; upgrade it',
-    );
-  const minMs = minRunLeaseMs(host);
   if (runLeaseMs < minMs)
     host.warn({
       code: 'SUSPICIOUS_VALUE',
       message: `schedule ${JSON.stringify(name)} has a run lease of ${runLeaseMs} ms, which may not outlast a failover; set runLeaseMs to at least ${minMs}`,
     });
+  return runLeaseMs;
 }
 
 function storeOpener(
   raft: ScheduleTarget,
   name: string,
-  { record, runLeaseMs }: ResolvedSchedule,
-): () => StateStore {
+  { record }: ResolvedSchedule,
+): (runLeaseMs: number | undefined) => StateStore {
   const { host, hasRegistry, registry, leaseRecord, instance = 'unknown' } = SCHEDULING.of(raft);
   if (record === undefined) {
     // A registry whose size and exposure are unknown gets no history.
@@ -255,7 +257,7 @@ function storeOpener(
   const store =
     records.get(record) ?? new RecordStore(record, clock, timing.leaderTimeoutMs, host.warn, instance);
   records.set(record, store);
-  return () => store.open(name, runLeaseMs);
+  return (runLeaseMs) => store.open(name, runLeaseMs);
 }
 
 function startupRunOf({ startupRuns }: Shared, name: string, activation: Activation): StartupRun {

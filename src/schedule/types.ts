@@ -86,7 +86,7 @@ export interface ScheduleOptions {
    *
    * A deploy usually causes one or two such runs, and one can come hours later. A reload causes none.
    * The job must be safe to run at any time, because each of these runs has its own `scheduledAt`. The rest of
-   * the deploy can interrupt the run, so give a slow job `runLeaseMs` or several attempts. Clock skew can add
+   * the deploy can interrupt the run, so give a slow job a run lease or several attempts. Clock skew can add
    * or drop one.
    *
    * @default 'when-due'
@@ -118,9 +118,9 @@ export interface ScheduleOptions {
    */
   readonly maxAbandoned?: number | undefined;
   /**
-   * Lets an attempt finish where it started, even if leadership moves. Another instance takes over only after
-   * this process has been silent for this many ms. Use at least two election timeouts. Requires `record`,
-   * because a stopped node cannot write to the registry.
+   * The length of the run lease, which lets an attempt finish where it started, even if leadership moves. Another
+   * instance takes over only after this process has been silent for this many ms. Use at least two election
+   * timeouts. A run lease requires `record`, because a stopped node cannot write to the registry.
    *
    * `stop()` waits for the attempt, so also set `timeoutMs`. It then tries to store the result for up to
    * `runLeaseMs`.
@@ -129,11 +129,12 @@ export interface ScheduleOptions {
    * that record time out after a sixth of this value, between 1 and 10 s, so that one hung call cannot use up the
    * lease.
    *
-   * @default 60,000 with `startJobs`. Otherwise an attempt is aborted when leadership ends, and the next leader
-   * retries the run
+   * With 0, there is no run lease: an attempt is aborted when leadership ends, and the next leader retries the run.
+   *
+   * @default with a record, 60,000 or two election timeouts, whichever is longer; with the registry, 0
    */
   readonly runLeaseMs?: number | undefined;
-  /** Abort this signal to stop the schedule on this node. */
+  /** Abort this signal to stop the schedule on this node. An attempt that has a run lease still finishes. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -150,11 +151,12 @@ export interface ScheduleContext {
    */
   readonly attempt: number;
   /**
-   * Aborted when leadership ends, the schedule stops, or `timeoutMs` elapses. To stop early and be retried,
-   * the job must throw. A job that returns has succeeded.
+   * Aborted when the job should stop. To stop early and be retried, the job must throw. A job that returns has
+   * succeeded.
    *
-   * With `runLeaseMs`, only `timeoutMs`, a lost run lease and `stop({ crashed: true })` abort it. Each of
-   * them also ends the wait in `stop()`.
+   * With a run lease, which is the default with a record, only `timeoutMs`, the loss of that lease and
+   * `stop({ crashed: true })` abort it. Each of them also ends the wait in `stop()`. Without one, it is aborted
+   * when leadership ends, the schedule stops, or `timeoutMs` elapses.
    *
    * In either case, {@link cancelRun} aborts it too, with the code `ABORTED`. The run is then not retried.
    */

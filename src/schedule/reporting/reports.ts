@@ -266,7 +266,7 @@ export class Reports {
       timeoutMs < Infinity
         ? `It times out ${timeoutMs} ms after its start`
         : 'Set timeoutMs to limit this wait';
-    const text = `has runLeaseMs, so stop() waits for ${attemptOf(run)}. ${limit}`;
+    const text = `has a run lease, so stop() waits for ${attemptOf(run)}. ${limit}`;
     if (log === undefined) this.warn('STOP_DELAYED', text);
     else log(this.#name, this.#message(text));
   }

@@ -15,8 +15,7 @@ import { RunLease } from './run-lease.js';
 
 const TIMEOUT_REMEDY = 'make the job throw when the signal is aborted, or raise timeoutMs';
 const CANCEL_REMEDY = 'make the job throw when the signal is aborted';
-const LEASE_REMEDY =
-  'make the job throw when the signal is aborted, or raise runLeaseMs and set it on every instance';
+const LEASE_REMEDY = 'make the job throw when the signal is aborted, or raise runLeaseMs on every instance';
 const BLOCKED_REMEDY =
   'a blocked event loop kept the run lease from being renewed, so shorten the synchronous steps, or move them to a worker thread or a child process';
 
@@ -64,7 +63,7 @@ export class Attempt {
   #releaseStop: () => void = () => {};
   /** The run as it was claimed, without the note of a handover. */
   readonly #claim: Run;
-  /** Null without `runLeaseMs`, and after a crash. */
+  /** Null without a run lease, and after a crash. */
   #lease: RunLease | null = null;
   /** Emits the event for the result. It is null before the result is known, and once the event is emitted. */
   #announce: ((state: State) => void) | null = null;
@@ -213,7 +212,7 @@ export class Attempt {
 
   /**
    * Returns the write that renews the run lease, or null if none is due. Only the start of another attempt is a
-   * takeover. A leader without `runLeaseMs` may give up on the run, which this attempt can then still complete.
+   * takeover. A leader without a run lease may give up on the run, which this attempt can then still complete.
    */
   renew(state: State): Transition | null {
     this.checkLeadership();
@@ -239,7 +238,7 @@ export class Attempt {
     this.unsaved = null;
   }
 
-  /** Aborts the signal if leadership has ended or, with `runLeaseMs`, if the run lease has expired. */
+  /** Aborts the signal if leadership has ended or, with a run lease, if the run lease has expired. */
   checkLeadership(): void {
     const signal = this.#leader?.signal;
     if (signal?.aborted === true) this.interrupt(signal.reason, this.#options.hooks.isHandingOver());
@@ -248,7 +247,7 @@ export class Attempt {
   }
 
   /**
-   * Aborts the job's signal or, with `runLeaseMs`, begins the renewals. A handover is recorded immediately,
+   * Aborts the job's signal or, with a run lease, begins the renewals. A handover is recorded immediately,
    * because the process may exit before the job function ends.
    */
   interrupt(reason: unknown, isHandover: boolean): void {
