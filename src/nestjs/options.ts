@@ -57,8 +57,8 @@ export interface SharedOptions {
 export interface RaftbeatOptions {
   /**
    * Creates the node or replica, which the module starts and stops. Set its options here, such as a replica's
-   * `mayLead`.
-   * @default `(shared) => fromEnv({ ...shared, registry: true })`
+   * `mayLead`. Without a record, a shutdown waits for a run only for `handoverMs`, so set that too.
+   * @default `(shared) => fromEnv({ ...shared, registry: true, handoverMs: 60_000 })`
    */
   readonly elector?: ((shared: SharedOptions) => RaftNode | Replica) | undefined;
   /**
