@@ -14,26 +14,10 @@ const ENCODING_ERROR = /encoding|incorrect string value/i;
 
 const NON_ASCII = /\P{ASCII}/gu;
 
-/** By this much a schedule's state can grow: a lost run, a second definition, a pause and a request. */
-const GROWTH_BYTES = 300;
-
-/** The size of `run`, which a schedule lacks until it first runs. */
-const RUN_BYTES = 250;
-
 export interface Document {
   readonly text: string;
   /** The state of each schedule, by name. */
   readonly states: ReadonlyMap<string, unknown>;
-}
-
-/**
- * Returns how much of a record's `maxBytes` the history must leave free. Releases without a history cannot
- * shorten it, so after a rollback a full record would stop every schedule.
- */
-export function reservedBytes(states: Document['states']): number {
-  let bytes = 0;
-  for (const state of states.values()) bytes += GROWTH_BYTES + (Object(state).run ? 0 : RUN_BYTES);
-  return bytes;
 }
 
 /**

@@ -6,7 +6,6 @@ import { errorField } from '../../runtime/errors.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { withEntries } from './recent.js';
 import { type Document, decodeDocument, encodeDocument, fallbackDocument } from './record-document.js';
-import { RollbackReserve } from './rollback-reserve.js';
 import type { State } from './state.js';
 import type { StateStore } from './store.js';
 import { WriteVolume } from './write-volume.js';
@@ -61,7 +60,6 @@ export class RecordStore {
   readonly #pollMs: number;
   readonly #warn: (warning: RaftWarning) => void;
   readonly #volume: WriteVolume;
-  readonly #reserve = new RollbackReserve();
   readonly #users = new Set<User>();
   #text: string | null = null;
   #states: ReadonlyMap<string, unknown> = new Map();
@@ -193,7 +191,7 @@ export class RecordStore {
 
   /** Swaps the record. If the history may have caused a rejection, tries again with less of it. */
   async #store(states: ReadonlyMap<string, unknown>): Promise<boolean> {
-    const document = encodeDocument(states, this.#reserve.limitFor(states, this.#maxBytes));
+    const document = encodeDocument(states, this.#maxBytes);
     try {
       const isStored = await this.#swap(document);
       this.#wasSwapRejected = false;
@@ -242,11 +240,7 @@ export class RecordStore {
   async #load(): Promise<void> {
     try {
       const text = await this.#client.read();
-      if (text !== this.#text) {
-        const states = text === null ? new Map() : decodeDocument(text);
-        this.#reserve.onRead({ text: text ?? '', states }, this.#maxBytes);
-        this.#update(text, states);
-      }
+      if (text !== this.#text) this.#update(text, text === null ? new Map() : decodeDocument(text));
       this.#readFailure = null;
     } catch (cause) {
       this.#readFailure = { cause };

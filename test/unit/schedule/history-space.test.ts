@@ -5,16 +5,12 @@ import { describe, expect, test, vi } from 'vitest';
 import { fitHistory } from '../../../src/schedule/state/history-budget.js';
 import { rankAttempts } from '../../../src/schedule/state/history-ranking.js';
 import { recentOf } from '../../../src/schedule/state/recent.js';
-import {
-  encodeDocument,
-  fallbackDocument,
-  reservedBytes,
-} from '../../../src/schedule/state/record-document.js';
+import { encodeDocument, fallbackDocument } from '../../../src/schedule/state/record-document.js';
 import { INITIAL } from '../../../src/schedule/state/state.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { EVERY_SECOND, fail, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
 import { slowTest } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
@@ -102,11 +98,6 @@ test('eviction keeps the newest entries of each kind', () => {
   expect(recentOf(state).map(({ startedAtMs }) => startedAtMs)).toEqual([100, 110, 130]);
 });
 
-test('a schedule that has not run yet also reserves room for its first run', () => {
-  const reserved = (run: unknown) => reservedBytes(new Map([['report', { ...INITIAL, run }]]));
-  expect(reserved(null) - reserved(storedRun(0))).toBeGreaterThan(JSON.stringify(storedRun(0)).length);
-});
-
 test('the budget counts every byte of the history', () => {
   const states = statesOf(['fs', 'f']);
   const size = (each: typeof states) => encodeDocument(each).text.length;
@@ -180,12 +171,12 @@ describe('with a record that holds only 1,000 bytes,', () => {
     return { ...singleNode({ maxAttempts: 1 }, fail, record), swap };
   }
 
-  test('maxBytes shortens the history before the write, and leaves room for a rollback', async () => {
+  test('maxBytes shortens the history before the write, and uses all of the space', async () => {
     const { cluster, swap, record } = limited(new Error('no'), 1_000);
     await cluster.runTo(61);
     expect(swap.mock.settledResults.filter(({ type }) => type === 'rejected')).toEqual([]);
-    expect(cluster.history).toHaveLength(1);
-    expect(record.value?.length).toBeLessThanOrEqual(700);
+    expect(cluster.history).toHaveLength(3);
+    expect(record.value?.length).toBeGreaterThan(800);
   });
 
   test.each([
