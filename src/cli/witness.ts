@@ -2,15 +2,15 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { RaftError } from '../core/errors.js';
 import type { Member } from '../core/membership.js';
-import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
+import { isSameNodeId } from '../core/node-id.js';
 import { memberWithoutScheme, toEndpoint, withoutScheme } from '../env/address.js';
-import { maskError } from '../env/merged-variables.js';
 import { idOf, parseMembers, SECRET_VARIABLES, secretVariables } from '../env/parse.js';
 import { RaftNode } from '../node/node.js';
 import { sanitize } from '../runtime/reporting/printable.js';
 import type { Receive, Transport } from '../runtime/transport.js';
 import { FileStore } from '../stores/file/file.js';
 import { HttpTransport } from '../transports/http/http.js';
+import { refuseUnauthenticated } from '../transports/shared/secret.js';
 import { type Command, usageError } from './command.js';
 import { readSecret, SECRET_FILE_HELP } from './options.js';
 
@@ -20,7 +20,11 @@ const OPTIONS = {
   bind: { type: 'string' },
   preset: { type: 'string', default: 'lan' },
   'secret-file': { type: 'string' },
+  unauthenticated: { type: 'boolean', default: false },
 } as const;
+
+const NO_SECRET =
+  "the witness has no secret, so any client that reaches its port could act as a cluster member. Put the cluster's secret in RAFTBEAT_SECRET, or pass --secret-file";
 
 export const witness: Command = {
   usage: 'witness ID',
@@ -37,6 +41,7 @@ The witness uses the HTTP transport and stores no registry data. A cluster with 
   --bind HOST       address to listen on; use 0.0.0.0 if ID has a host name (default: the host in ID)
   --preset NAME     timing preset, normally that of the servers: lan, wan or service (default: lan)
 ${SECRET_FILE_HELP}
+  --unauthenticated run without a secret; any client that reaches the port can then act as a member
 
 SIGTERM and SIGINT end the witness by that signal, without an exit code.
 Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
@@ -45,18 +50,19 @@ Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
     const [id, more] = positionals;
     if (id === undefined || more !== undefined)
       throw usageError("witness: expected one ID (the witness's own host:port)");
-    const { data, bind } = values;
+    const { data, bind, unauthenticated } = values;
     const ip = withoutScheme(id);
-    const others = readOthers(values.members ?? '', id);
+    const others = readOthers(values.members ?? '', ip);
     if (data === undefined)
       throw usageError('--data is required: the witness needs a directory to persist its vote');
     const { preset } = values;
     if (preset !== 'lan' && preset !== 'wan' && preset !== 'service')
       throw usageError(`--preset must be lan, wan or service, got '${preset}'`);
     const secret = readSecret(values['secret-file']);
+    if (secret === undefined) refuseUnauthenticated(NO_SECRET, unauthenticated, '--unauthenticated');
     warnOfEmptySecrets(secret !== undefined);
-    for (const member of others) warnUnlessAddress(idOf(member));
     const http = new HttpTransport({
+      unauthenticated,
       ...(secret === undefined ? {} : { secret }),
       ...(bind === undefined ? {} : { bind: { host: bind } }),
     });
@@ -83,26 +89,14 @@ Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
   },
 };
 
-/** Returns the members besides the witness `id`. Like `fromEnv`, it ignores `http://` before an address. */
-function readOthers(text: string, id: string): readonly (string | Member)[] {
-  const isOther = (member: string | Member): boolean =>
-    ![id, withoutScheme(id)].some((own) => isSameNodeId(idOf(member), own));
-  const typed = parseMembers('--members', text).filter(isOther);
-  if (typed.length < 2) throw usageError('--members must list at least two members besides the witness');
-  const bare = typed.map(memberWithoutScheme).filter(isOther);
-  const keys = new Set(bare.map(idOf).map(nodeIdKey));
-  const isValid = keys.size >= 2 && keys.size === bare.length && !keys.has('');
-  // For compatibility, a list that is valid only with its schemes keeps them, and gets a warning.
-  return isValid ? bare : typed;
-}
-
-function warnUnlessAddress(id: string): void {
-  try {
-    toEndpoint('--members', id);
-  } catch (error) {
-    const { message } = maskError(error as RaftError);
-    console.error(sanitize(`raftbeat: warning: ${message}; the witness cannot reach this member`));
-  }
+/** Returns the members besides the witness `ip`. Like `fromEnv`, it ignores `http://` before an address. */
+function readOthers(text: string, ip: string): readonly (string | Member)[] {
+  const others = parseMembers('--members', text)
+    .map(memberWithoutScheme)
+    .filter((member) => !isSameNodeId(idOf(member), ip));
+  if (others.length < 2) throw usageError('--members must list at least two members besides the witness');
+  for (const member of others) toEndpoint('--members', idOf(member));
+  return others;
 }
 
 /**

@@ -4,15 +4,19 @@ import { RaftError } from '../core/errors.js';
 import { BUS_LINK } from '../runtime/health/bus-link.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { Transport } from '../runtime/transport.js';
+import { admitsAnyone, isUnauthenticated } from '../transports/http/exposure.js';
 import { HttpTransport } from '../transports/http/http.js';
 import { ignoredBindWarnings } from '../transports/http/mistakes.js';
-import type { HttpTlsOptions, HttpTransportOptions } from '../transports/http/options.js';
+import type { HttpTransportOptions } from '../transports/http/options.js';
 import { type Endpoint, isLoopback } from '../transports/shared/endpoint.js';
+import { GOOD_SECRET, refuseUnauthenticated, refuseUnexpanded } from '../transports/shared/secret.js';
 import { parseBind, resolveBind, toEndpoint } from './address.js';
 import { secretWarnings } from './mistakes.js';
 import type { EnvOptions } from './options.js';
 import { type Environment, readSecrets, secretVariables } from './parse.js';
 import { ignored, readVariable } from './variables.js';
+
+const NO_SECRET = `RAFTBEAT_SECRET is required, because any client that reaches the port could otherwise act as a cluster member. Give every node ${GOOD_SECRET}`;
 
 /**
  * Creates the transport, and returns it together with any configuration warnings.
@@ -48,29 +52,33 @@ export function newTransport(
     options.secret = secrets;
     warnings.push(...secretVariableWarnings(env, secrets));
   }
+  // The transport would refuse too, but its error names an option instead of the variable.
+  if (admitsAnyone(options))
+    refuseUnauthenticated(NO_SECRET, http.unauthenticated, 'http: { unauthenticated: true }');
   const transport = new HttpTransport(options);
-  requireAuthentication(options, own === null ? null : [own, ...peers]);
+  requireLoopback(options, own === null ? null : [own, ...peers]);
   return { transport, warnings };
 }
 
-/** Warns about likely mistakes in the `secrets` that were read from `env`, and about the variables they override. */
+/**
+ * Warns about likely mistakes in the `secrets` that were read from `env`, and about the variables they override.
+ *
+ * @throws RaftError `BAD_OPTION` outside development, if a secret is unexpanded
+ */
 export function secretVariableWarnings(env: Environment, secrets: readonly string[]): readonly RaftWarning[] {
   const [used = '', ...shadowed] = secretVariables(env);
+  refuseUnexpanded(used, secrets);
   return [...shadowed.map((name) => ignored(name, `${used} is also set`)), ...secretWarnings(used, secrets)];
 }
 
 /**
- * Throws if the node has neither a secret nor mutual TLS, but may be reachable beyond loopback.
+ * Even in development, a node without authentication must not be reachable beyond loopback.
  *
  * @param endpoints the members' addresses, or null if `http.address` resolves them
  */
-function requireAuthentication(
-  { secret, tls, server, bind }: HttpTransportOptions,
-  endpoints: readonly Endpoint[] | null,
-): void {
-  // A shared server has its own TLS settings.
-  const { requestCert, rejectUnauthorized } = (server ?? tls ?? {}) as HttpTlsOptions;
-  if (secret !== undefined || (requestCert === true && rejectUnauthorized !== false)) return;
+function requireLoopback(options: HttpTransportOptions, endpoints: readonly Endpoint[] | null): void {
+  const { bind, unauthenticated } = options;
+  if (unauthenticated === true || !isUnauthenticated(options)) return;
   const hosts = [...(endpoints ?? []).map(({ host }) => host), bind?.host];
   const exposed = hosts.find((host) => host !== undefined && !isLoopback(host));
   if (exposed === undefined && (endpoints !== null || bind?.host !== undefined)) return;
@@ -78,13 +86,13 @@ function requireAuthentication(
     exposed === undefined ? 'http.address may return any address' : `"${exposed}" is not a loopback address`;
   throw new RaftError(
     'BAD_OPTION',
-    `RAFTBEAT_SECRET is required because ${reason}. Give every node the same secret of at least 16 characters, for example from "openssl rand -hex 32"`,
+    `RAFTBEAT_SECRET is required because ${reason}. Give every node ${GOOD_SECRET}`,
   );
 }
 
 /**
  * Warns about secret variables that may not reach a transport that the application created. `fromEnv` never
- * applies them, because a node that began to sign after an upgrade would be cut off from its peers.
+ * applies them, because the transport may have a secret of its own, or be of a kind that takes none.
  */
 export function ownTransportWarnings(env: Environment, transport: Transport): readonly RaftWarning[] {
   const bus = BUS_LINK.find(transport);

@@ -64,7 +64,7 @@ export interface NatsTransportMessage {
  * whole cluster, and a request to a peer that is not subscribed fails immediately, or within a second
  * if there is a `secret`.
  *
- * Without a `secret`, anyone who can publish to these subjects can act as a cluster member.
+ * It requires a `secret`, unless `NODE_ENV` is `development` or `test`.
  *
  * With `subject: 'billing'`, the NATS user needs permission to publish and subscribe to `billing.>`.
  */

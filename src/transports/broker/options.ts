@@ -9,12 +9,19 @@ export interface BusSecretOptions {
    * see `unsigned`.
    *
    * The signature takes 96 bytes of the message size limit. Signing needs `process.getBuiltinModule`, which
-   * browsers and Node 21 to 22.2 lack. If this property is undefined or inherited, the node warns with
-   * `NO_AUTHENTICATION`, and runs without a secret.
+   * browsers and Node 21 to 22.2 lack. An inherited property does not count.
    *
-   * @default none
+   * @default none, which is an error unless `NODE_ENV` is `development` or `test`
    */
   readonly secret?: string | readonly string[] | undefined;
+
+  /**
+   * Lets the transport run without a `secret`. **Anyone who can publish on the topic can then act as a member**,
+   * so set it only if the broker's permissions keep other clients out. It does not turn off a `secret`.
+   *
+   * @default false
+   */
+  readonly unauthenticated?: boolean | undefined;
 
   /**
    * The maximum difference between a signed message's timestamp and the local clock, in ms. A positive

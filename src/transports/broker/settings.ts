@@ -2,9 +2,21 @@ import { checkOption, RaftError } from '../../core/errors.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import { builtInModule } from '../../workarounds/built-in-modules.js';
-import { AUTH_WINDOW_MS, checkSecretOptions, secretsOf } from '../shared/secret.js';
+import {
+  AUTH_WINDOW_MS,
+  checkSecretOptions,
+  checkUnauthenticated,
+  refuseUnauthenticated,
+  secretsOf,
+} from '../shared/secret.js';
 import type { BusSecretOptions } from './options.js';
 import { SECRET_WARNINGS } from './secret-warnings.js';
+
+const RISK = 'so anyone who can publish on the bus can act as a cluster member';
+
+const NO_SECRET =
+  `the transport has no secret, ${RISK}. Pass secret: secretsFromEnv(), and give every node the same RAFTBEAT_SECRET. ` +
+  "In a running cluster, start with unsigned: 'send'";
 
 /** The validated options of a bus that has a secret. */
 export interface SigningSettings {
@@ -20,15 +32,25 @@ export interface SigningSettings {
 
 /** Reports the fields of `rest` that are not in `BusSecretOptions`. */
 export function checkOtherOptions(owner: string, rest: BusSecretOptions): void {
-  const { secret: _secret, authWindowMs: _authWindowMs, unsigned: _unsigned, ...unknown } = rest;
+  const {
+    secret: _secret,
+    authWindowMs: _window,
+    unsigned: _unsigned,
+    unauthenticated: _open,
+    ...unknown
+  } = rest;
   checkUnknownOptions(owner, unknown);
 }
 
-/** Returns null without a secret, whatever the other options are. @throws RaftError `BAD_OPTION` */
+/** Returns null if the bus may run without a secret, and has none. @throws RaftError `BAD_OPTION` */
 export function signingSettingsOf(options: BusSecretOptions, scope: string): SigningSettings | null {
   // The options may be an instance of the application's adapter class, whose methods can have these names.
-  const { secret, authWindowMs = AUTH_WINDOW_MS, unsigned } = { ...options };
-  if (secret === undefined || secret === null) return null;
+  const { secret, authWindowMs = AUTH_WINDOW_MS, unsigned, unauthenticated } = { ...options };
+  checkUnauthenticated(unauthenticated);
+  if (secret === undefined || secret === null) {
+    refuseUnauthenticated(NO_SECRET, unauthenticated);
+    return null;
+  }
   checkSecretOptions(secret, authWindowMs);
   checkOption('unsigned', [undefined, 'send', 'accept'].includes(unsigned), "'send' or 'accept'", unsigned);
   const crypto = builtInModule<SigningSettings['crypto']>('node:crypto');
@@ -43,12 +65,11 @@ export function signingSettingsOf(options: BusSecretOptions, scope: string): Sig
 
 /** Returns a warning's text if the options ask for authentication, but the node accepts unsigned messages. */
 export function describeOpenBus(options: BusSecretOptions, signing: SigningSettings | null): string | null {
-  const risk = 'so anyone who can publish on the bus can act as a cluster member';
   if (signing === null)
-    return 'secret' in options || options.unsigned !== undefined
-      ? `the transport has no secret, ${risk}. If you pass secretsFromEnv(), set RAFTBEAT_SECRET`
+    return options.unauthenticated !== true && ('secret' in options || options.unsigned !== undefined)
+      ? `the transport has no secret, ${RISK}. If you pass secretsFromEnv(), set RAFTBEAT_SECRET`
       : null;
   if (signing.unsigned === undefined) return null;
   const next = signing.unsigned === 'send' ? "change it to 'accept'" : 'remove it';
-  return `the transport has unsigned: '${signing.unsigned}', ${risk}. Once every node has that option, ${next}`;
+  return `the transport has unsigned: '${signing.unsigned}', ${RISK}. Once every node has that option, ${next}`;
 }

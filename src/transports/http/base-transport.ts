@@ -7,6 +7,7 @@ import { declareOpen } from '../../runtime/open-endpoints.js';
 import { grantingSchedules } from '../../runtime/operations/command.js';
 import type { Receive, RequestOptions, Transport } from '../../runtime/transport.js';
 import { checkEndpoint } from '../shared/endpoint.js';
+import { refuseUnauthenticated } from '../shared/secret.js';
 import {
   closeAfter,
   jsonResponse,
@@ -18,6 +19,8 @@ import {
   type UpgradeHandler,
 } from './base-handler.js';
 import {
+  admitsAnyone,
+  describeMissingAuthentication,
   exposedAddressOfServer,
   exposedAddressOfSocket,
   isUnauthenticated,
@@ -67,8 +70,6 @@ export abstract class BaseHttpTransport implements Transport {
   protected readonly path: string;
   readonly maxRequestBytes: number;
   readonly #options: HttpTransportOptions;
-  /** @internal */
-  protected readonly supportsSecret: boolean = true;
   readonly #certificate = new OwnCertificate();
   #reloader: TlsReloader | null = null;
   #hasWarnedOfExposure = false;
@@ -76,12 +77,19 @@ export abstract class BaseHttpTransport implements Transport {
   /** Serializes starts and stops: a restart must wait until the port is released. */
   #lifecycle: Promise<void> = Promise.resolve();
 
-  /** @throws RaftError `BAD_OPTION` naming the option */
+  /** @throws RaftError `BAD_OPTION` naming the option, or if there is no authentication outside development */
   constructor(options: HttpTransportOptions = {}) {
     validate(options);
+    if (admitsAnyone(options))
+      refuseUnauthenticated(describeMissingAuthentication(this.supportsSecret), options.unauthenticated);
     this.#options = options;
     this.path = options.path ?? '/raft';
     this.maxRequestBytes = options.bodyLimitBytes ?? BODY_LIMIT_BYTES;
+  }
+
+  /** @internal A getter, because the constructor reads it before a subclass has set its fields. */
+  protected get supportsSecret(): boolean {
+    return true;
   }
 
   /**
@@ -228,6 +236,7 @@ export abstract class BaseHttpTransport implements Transport {
     if (
       address === null ||
       this.#options.secret !== undefined ||
+      this.#options.unauthenticated === true ||
       this.#hasWarnedOfExposure ||
       this.#running === null
     )

@@ -1,8 +1,10 @@
-// Detects servers that unauthenticated clients on other machines can reach.
+// Decides whether clients can reach a node without authentication. In development, that only earns a warning.
 import type { Server, Socket } from 'node:net';
 import type { TLSSocket, TlsOptions } from 'node:tls';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { isLoopback } from '../shared/endpoint.js';
+import { GOOD_SECRET } from '../shared/secret.js';
+import { isEmpty } from './credentials.js';
 import type { HttpTransportOptions } from './options.js';
 
 /**
@@ -33,6 +35,21 @@ export function isUnauthenticated({ secret, server, listen = true, tls }: HttpTr
   const serverOptions = (server ?? (listen ? tls : undefined) ?? {}) as TlsOptions;
   const { requestCert, rejectUnauthorized = true } = serverOptions;
   return secret === undefined && !(requestCert === true && rejectUnauthorized);
+}
+
+/** Like `isUnauthenticated`, but also true for a server without a CA, which accepts every public certificate. */
+export function admitsAnyone(options: HttpTransportOptions): boolean {
+  const { ca, pfx } = (options.server ?? options.tls ?? {}) as TlsOptions;
+  const hasCa = !isEmpty(ca ?? '') || pfx !== undefined;
+  return isUnauthenticated(options) || (options.secret === undefined && !hasCa);
+}
+
+/** Says why a transport cannot start without authentication, and how to add it. */
+export function describeMissingAuthentication(supportsSecret: boolean): string {
+  const risk = 'so any client that reaches its port could act as a cluster member';
+  return supportsSecret
+    ? `the transport has no secret, ${risk}. Set its secret option on every node to ${GOOD_SECRET}, or require client certificates from your own CA`
+    : `the Nacos protocol has no authentication, ${risk}. Between raftbeat nodes, require client certificates with tls.requestCert and tls.ca`;
 }
 
 export function noAuthentication(address: string, supportsSecret: boolean): RaftWarning {

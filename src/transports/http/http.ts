@@ -10,7 +10,7 @@ export type { HttpTlsOptions, HttpTransportOptions } from './options.js';
 
 /**
  * A transport that sends JSON over HTTP/1.1 keep-alive connections, as `POST {path}/{type}`.
- * Without a `secret` or mutual TLS, anyone who can reach the port can act as a cluster member.
+ * It requires a `secret` or mutual TLS, unless `NODE_ENV` is `development` or `test`.
  *
  * It also serves these endpoints under `path`:
  * - `GET /peer`, `/leader` and `/state`, for operators and health checks. `/state` returns 503

@@ -4,7 +4,7 @@ import type { SecureContextOptions } from 'node:tls';
 import { checkOption } from '../../core/errors.js';
 import { isSendableToken } from '../../observe/dashboard/token.js';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
-import { AUTH_WINDOW_MS, checkSecretOptions, secretsOf } from '../shared/secret.js';
+import { AUTH_WINDOW_MS, checkSecretOptions, checkUnauthenticated, secretsOf } from '../shared/secret.js';
 import { HttpAuth } from './auth.js';
 
 export const BODY_LIMIT_BYTES = 1_048_576;
@@ -75,6 +75,15 @@ export interface HttpTransportOptions {
    * @default none
    */
   readonly secret?: string | readonly string[];
+
+  /**
+   * Lets the transport run with neither a `secret` nor client certificates, which is otherwise an error unless
+   * `NODE_ENV` is `development` or `test`. **Any client that reaches the port can then act as a member**, so
+   * set it only if something else, such as a service mesh, keeps other clients out. It does not turn off a `secret`.
+   *
+   * @default false
+   */
+  readonly unauthenticated?: boolean;
 
   /**
    * Whether to accept admin commands: `POST {path}/resign` (`npx raftbeat resign`) and `POST {path}/members`
@@ -210,13 +219,14 @@ function uiSettingsOf({
 /** Validates the transport options. @throws RaftError `BAD_OPTION` naming the option */
 export function validate(options: HttpTransportOptions): void {
   const { path, listen, bind, secret, server, tls, address, ...others } = options;
-  const { remoteOrders, ui, authWindowMs, bodyLimitBytes, ...unknown } = others;
+  const { unauthenticated, remoteOrders, ui, authWindowMs, bodyLimitBytes, ...unknown } = others;
   const { host, port, ...unknownOfBind } = bind ?? {};
   checkUnknownOptions('transport', unknown, { secret, tls, remoteOrders });
   checkUnknownOptions('bind', unknownOfBind);
   expect('path', path, isPath, "a path such as '/raft', without a trailing slash");
   expect('address', address, (it) => typeof it === 'function', 'a function');
   checkSecretOptions(secret, authWindowMs);
+  checkUnauthenticated(unauthenticated);
   expect('remoteOrders', remoteOrders, (it) => typeof it === 'boolean', 'a boolean');
   expect('ui', ui, isUi, 'a boolean or { token }, where the token has at least 16 characters', false);
   if (typeof ui === 'object' && ui.controls === true)

@@ -22,7 +22,7 @@ const MAX_HEADER_BYTES = 512 * 1024;
 
 /** Options for {@link NacosTransport}: the `HttpTransport` options that work with Nacos servers. */
 export interface NacosTransportOptions
-  extends Pick<HttpTransportOptions, 'server' | 'listen' | 'bind' | 'address' | 'tls'> {
+  extends Pick<HttpTransportOptions, 'server' | 'listen' | 'bind' | 'address' | 'tls' | 'unauthenticated'> {
   /**
    * The URL path prefix, as clients see it.
    *
@@ -41,7 +41,8 @@ export interface NacosTransportOptions
 
 /**
  * Implements the Nacos 1.x peer protocol, so that a node with `rules: 'nacos'` can join a cluster of Nacos 1.2.1
- * or 1.3.2. The protocol has no authentication: anyone who can reach the port can act as a member.
+ * or 1.3.2. The protocol has no authentication, so beside Nacos servers you must pass `unauthenticated: true`, and
+ * restrict access to the port.
  *
  * If you mount it on your own server, create that server with `maxHeaderSize: 512 * 1024`, because Nacos
  * sends long URLs. Under a path prefix, it does not see the requests of Nacos clients, and so cannot warn with
@@ -50,8 +51,6 @@ export interface NacosTransportOptions
  * Integers above 2^53 lose precision when they pass through a raftbeat node.
  */
 export class NacosTransport extends BaseHttpTransport {
-  /** @internal */
-  protected override readonly supportsSecret: boolean = false;
   readonly #bodyLimitBytes: number;
 
   /** @throws RaftError `BAD_OPTION` naming the option */
@@ -65,12 +64,16 @@ export class NacosTransport extends BaseHttpTransport {
     this.#bodyLimitBytes = options.bodyLimitBytes ?? 8_388_608;
   }
 
+  /** @internal */
+  protected override get supportsSecret(): boolean {
+    return false;
+  }
+
   protected override assemble(
     _local: string,
     receive: Receive,
     settings: HttpSettings,
-    // Optional, because a subclass may pass on only the first three arguments.
-    warn: (warning: RaftWarning) => void = () => {},
+    warn: (warning: RaftWarning) => void,
   ): HttpParts {
     const bodyLimitBytes = this.#bodyLimitBytes;
     const http = new RawHttpClient({ ...settings, bodyLimitBytes });

@@ -14,10 +14,10 @@ const MIN_MESSAGE_BYTES = 4_000;
 
 /**
  * A transport over any message bus, given a function that publishes and one that subscribes. Node ids need
- * not be addresses. It also runs in browsers.
+ * not be addresses. It also runs in browsers, which cannot sign and so need `unauthenticated: true`.
  *
  * Give each cluster its own topic, whose messages reach every node and are neither retained nor replayed.
- * Without a `secret`, anyone who can publish there can act as a cluster member. Your client must reconnect
+ * It requires a `secret`, unless `NODE_ENV` is `development` or `test`. Your client must reconnect
  * and subscribe again by itself. Close it only after the node has stopped.
  *
  * @example

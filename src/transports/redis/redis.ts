@@ -58,7 +58,7 @@ export interface RedisTransportOptions extends BusSecretOptions {
  * for the whole cluster. On a single server, a request to a peer that is not subscribed fails
  * immediately. Nothing is stored in Redis, so it needs no persistence.
  *
- * Without a `secret`, anyone who can publish to these channels can act as a cluster member.
+ * It requires a `secret`, unless `NODE_ENV` is `development` or `test`.
  *
  * With `channel: 'billing'`, an ACL user needs `&billing:* +publish +subscribe +unsubscribe +hello +info +select`.
  * The last is only for a database number. A `Cluster` client also needs `+cluster|slots +cluster|info`.

@@ -1,8 +1,16 @@
 // The rules for secrets and signed timestamps, which are the same over HTTP and on a bus.
 import { checkOption } from '../../core/errors.js';
+import { refuseOutsideDevelopment } from '../../runtime/development.js';
 
 export const AUTH_WINDOW_MS = 30_000;
 const MIN_SECRET_LENGTH = 16;
+
+/** `${NAME}`, `$(command)`, or their other spellings in a shell. `docker run --env-file` keeps the quotes too. */
+const UNEXPANDED = /^\s*["']?(?:\$\{[^}]+\}+|\$\(.+\)|`.+`|\$[A-Z]+(?:_[A-Z\d]+)+)["']?\s*$/;
+
+/** How to make a secret, as the end of a sentence. */
+export const GOOD_SECRET =
+  'the same secret of at least 16 characters, for example from "openssl rand -hex 32"';
 
 type Secret = string | readonly string[];
 
@@ -13,8 +21,45 @@ export function checkSecretOptions(secret: Secret | undefined, authWindowMs: num
     secret === undefined || isSecret(secret),
     `a string of at least ${MIN_SECRET_LENGTH} characters, or a non-empty list of such strings`,
   );
+  if (secret !== undefined) refuseUnexpanded('secret', secretsOf(secret));
   const isWindow = authWindowMs === undefined || (Number.isSafeInteger(authWindowMs) && authWindowMs > 0);
   checkOption('authWindowMs', isWindow, 'a positive integer', authWindowMs);
+}
+
+/**
+ * Every secret of a list counts, because a node accepts each of them.
+ *
+ * @param name the option or variable that `secrets` came from
+ * @throws RaftError `BAD_OPTION` outside development, without the secret
+ */
+export function refuseUnexpanded(name: string, secrets: readonly string[]): void {
+  if (!secrets.some((secret) => UNEXPANDED.test(secret))) return;
+  refuseOutsideDevelopment(
+    `${name} holds the text of a variable or command that no shell has expanded, so anyone can guess it. Give every node ${GOOD_SECRET}`,
+  );
+}
+
+/**
+ * Call this for a transport that has neither a secret nor client certificates. A loopback address is no excuse,
+ * because a proxy, a shared server or another local user can reach it.
+ *
+ * @param problem what is missing and how to add it, in the caller's terms
+ * @param unauthenticated whether the user has chosen to run without authentication
+ * @param optOut how the user makes that choice
+ * @throws RaftError `BAD_OPTION` outside development
+ */
+export function refuseUnauthenticated(
+  problem: string,
+  unauthenticated: boolean | undefined,
+  optOut = 'unauthenticated: true',
+): void {
+  if (unauthenticated === true) return;
+  refuseOutsideDevelopment(`${problem}. If something else keeps out every other client, pass ${optOut}`);
+}
+
+/** @throws RaftError `BAD_OPTION`, because the string 'false' from a variable must not be taken for a choice */
+export function checkUnauthenticated(value: unknown): void {
+  checkOption('unauthenticated', value === undefined || typeof value === 'boolean', 'a boolean', value);
 }
 
 /** Returns the secrets as a list. Strips trailing newlines, which secret files usually have. */

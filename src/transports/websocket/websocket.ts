@@ -41,8 +41,8 @@ export interface WebSocketTransportOptions extends HttpTransportOptions {
  * next request reconnects. It serves the same HTTP endpoints as `HttpTransport`, and can share an HTTP server
  * with your own `WebSocketServer`.
  *
- * With a `secret`, both ends authenticate and sign every message. Without a secret or mutual TLS,
- * anyone who can reach the port can act as a cluster member.
+ * With a `secret`, both ends authenticate and sign every message. It requires a secret or mutual TLS,
+ * unless `NODE_ENV` is `development` or `test`.
  *
  * @example
  * ```ts
