@@ -59,6 +59,6 @@ test('on and once from node:events throw when a retried job fails', async () => 
   const { cluster, leader } = await electedCluster();
   const emitter = leader.node as unknown as EventEmitter;
   const waits = Promise.allSettled([once(emitter, 'makeLeader'), on(emitter, 'makeLeader').next()]);
-  void leader.node.whileLeader(vi.fn().mockRejectedValueOnce(new Error('busy')), { retry: true });
+  void leader.node.whileLeader(vi.fn().mockRejectedValueOnce(new Error('busy')));
   expect(await cluster.settle(waits)).toMatchObject(Array(2).fill({ reason: { code: 'JOB_FAILED' } }));
 });

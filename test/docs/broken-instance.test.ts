@@ -34,9 +34,9 @@ describe.each(sweep(Object.entries(RECIPES)))('the %s check', (_, recipe) => {
       const sleep = (ms: number, _: null, { signal }: { signal: AbortSignal }) =>
         instance.work(ms, AbortSignal.any([signal]));
       const check = new Function('jobs', 'pool', 'sleep', recipe)(instance.raft, pool, sleep);
-      void instance.raft.whileLeader(check, { retry: true });
+      void instance.raft.whileLeader(check);
       void instance.raft.whileLeader(() => electedAt.push(service.world.now));
-      void instance.add({ cron: '* * * * *', runLeaseMs: 60_000, timeoutMs }, () =>
+      void instance.add({ cron: '* * * * *', timeoutMs }, () =>
         pool.query().then(() => completed.push(instance)),
       );
     }

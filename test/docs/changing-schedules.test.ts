@@ -16,7 +16,7 @@ slowTest('the whole program type-checks, runs its job and shuts down', async () 
   workspace.write('main.mjs', code);
   const tsc = workspace.typeCheck({ checkJs: true, noImplicitAny: false });
   expect(await tsc.ends(), tsc.output).toBe(0);
-  const run = workspace.run(['main.mjs']);
+  const run = workspace.run(['main.mjs'], { NODE_ENV: 'development' });
   await run.says(/report for alice/);
   run.signal('SIGTERM');
   expect([0, null], run.output).toContain(await run.ends());

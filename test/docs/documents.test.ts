@@ -6,7 +6,16 @@ import { pathToFileURL } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { compiled } from '../support/compiled.js';
 import { slowTest, sweep } from '../support/sweeps.js';
-import { anchorsOf, DOCUMENTS, linksOf, ROOT, readDocument, SNIPPETS, snippetsOfKind } from './documents.js';
+import {
+  anchorsOf,
+  DOCUMENTS,
+  environmentOf,
+  linksOf,
+  ROOT,
+  readDocument,
+  SNIPPETS,
+  snippetsOfKind,
+} from './documents.js';
 import { Workspace } from './workspace.js';
 
 const readme = readDocument('README.md');
@@ -25,9 +34,7 @@ test.concurrent.for(sweep(snippetsOfKind('script', 'commonjs')))(
   'the program $name runs to completion',
   async (snippet, { expect }) => {
     await using workspace = await Workspace.create();
-    const run = workspace.run(['--import', steady, workspace.add(snippet)], {
-      RAFTBEAT_SECRET: 'x'.repeat(16),
-    });
+    const run = workspace.run(['--import', steady, workspace.add(snippet)], environmentOf(snippet));
     expect(await run.ends(), run.output).toBe(0);
     expect(run.stdout).not.toBe('');
   },
@@ -43,7 +50,6 @@ test("the README's table lists every page of the manual, except the one for 0.x"
   expect(pages.filter((path) => !table.includes(`](${path})`))).toEqual(['src/docs/upgrading-from-0.md']);
 });
 
-// A changing search path can give two leaders, and adding the argument later can too.
 test('every inPostgres call that a reader can copy sets the schema', () => {
   const examples = readdirSync(join(ROOT, 'examples'), { recursive: true, encoding: 'utf8' })
     .filter((name) => /\.(ts|mjs)$/.test(name))

@@ -73,6 +73,23 @@ export function snippetsOfKind(...kinds: readonly Snippet['kind'][]): readonly S
   return SNIPPETS.filter(({ kind }) => kinds.includes(kind));
 }
 
+/** Returns the variables of the first `export` line in a page. */
+export function exportedBy(page: string): NodeJS.ProcessEnv {
+  const [, line = ''] = /^export (\w+=.*)/m.exec(page) ?? [];
+  return Object.fromEntries([...line.matchAll(/(\w+)=(\S+)/g)].map(([, name, value]) => [name, value]));
+}
+
+/**
+ * Returns the environment in which a reader runs a program, in place of the test runner's `NODE_ENV=test`.
+ * A node that reads its settings from the environment gets the `NODE_ENV` of "Getting started". Every other
+ * program must start without that variable.
+ */
+export function environmentOf({ code }: Snippet): NodeJS.ProcessEnv {
+  const needsSettings = /\bfromEnv\(|RAFTBEAT_SECRET|\bsecretsFromEnv\(/.test(code);
+  const { NODE_ENV } = exportedBy(readDocument('src/docs/start.md').text);
+  return { NODE_ENV: needsSettings ? NODE_ENV : undefined };
+}
+
 export function readDocument(path: string): Document {
   const text = readFileSync(join(ROOT, path), 'utf8');
   const slug = path.replace(/\.md$/, '').replaceAll('/', '-').toLowerCase();

@@ -11,13 +11,17 @@ const BLOCKS = DOCUMENTS.flatMap(({ path, text }) =>
     ),
 );
 
-/** `jobs.schedule` is left out, because it always leases its runs. */
-const SCHEDULING = BLOCKS.filter(({ code }) => /(?<!\.)\bschedule\(|schedules: \{/.test(code));
+/** `jobs.schedule` is left out, because it always has a record, which leases its runs. */
+const IN_REGISTRY = BLOCKS.filter(({ code }) => /(?<!\.)\bschedule\(/.test(code) && !/\brecord\b/.test(code));
 
-test.for(SCHEDULING)(
-  'a snippet in $path leases its runs, or says what a deploy does to them',
-  ({ code, section }) => {
-    if (/\brecord\b/.test(code)) expect(code).toContain('runLeaseMs');
-    else expect(section).toMatch(/a deploy (interrupts|does)/);
+test.for(IN_REGISTRY)(
+  'a schedule without a record in $path says what a deploy does to its runs',
+  ({ section }) => {
+    expect(section).toMatch(/a deploy (interrupts|does)/);
   },
 );
+
+test('no program passes the defaults of retry and runLeaseMs', () => {
+  const spelled = BLOCKS.filter(({ code }) => /retry: true|runLeaseMs: 60_000/.test(code));
+  expect(spelled.map(({ path }) => path)).toEqual([]);
+});

@@ -24,7 +24,7 @@ test("the runbook's setup enables comments in zsh", () => {
 
 test('the quick start sets the same variables in PowerShell', () => {
   const { text } = readDocument('src/docs/start.md');
-  for (const name of ['RAFTBEAT_MEMBERS', 'RAFTBEAT_ADDRESS']) {
+  for (const name of ['RAFTBEAT_MEMBERS', 'RAFTBEAT_ADDRESS', 'NODE_ENV']) {
     const value = new RegExp(`${name}=(\\S+)`).exec(blocksOf(text).join(''))?.[1];
     expect(text).toContain(`$env:${name}='${value}'`);
   }

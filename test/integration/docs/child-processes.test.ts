@@ -13,7 +13,7 @@ const AS_JOB = `
 import { fromEnv } from 'raftbeat/env';
 const raft = fromEnv();
 await raft.start();
-await raft.whileLeader(backUp, { retry: true });`;
+await raft.whileLeader(backUp);`;
 
 const AS_LEASED_RUN = `
 import { startJobs } from 'raftbeat/jobs';

@@ -3,10 +3,19 @@
 import { join } from 'node:path';
 import pg from 'pg';
 import { type ExpectStatic, test } from 'vitest';
-import { ROOT, type Snippet, setupOf, snippetsOfKind } from '../../docs/documents.js';
+import {
+  environmentOf,
+  exportedBy,
+  ROOT,
+  readDocument,
+  type Snippet,
+  setupOf,
+  snippetsOfKind,
+} from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { until } from '../../support/runs.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+import { makeDirectory } from '../../support/temp-directory.js';
 
 /** Runs a snippet until its job has printed, and checks that it shuts down cleanly on SIGTERM. */
 async function checkService(
@@ -15,7 +24,7 @@ async function checkService(
   env: NodeJS.ProcessEnv = {},
 ): Promise<void> {
   await using workspace = await Workspace.create();
-  const run = workspace.run([workspace.add(snippet)], env);
+  const run = workspace.run([workspace.add(snippet)], { ...environmentOf(snippet), ...env });
   await until(
     () => /\b(job|report)\b/.test(run.stdout),
     () => `the job in\n${run.output}`,
@@ -31,10 +40,9 @@ test.concurrent.for(snippetsOfKind('cluster'))(
   async (snippet, { expect }) => {
     await using workspace = await Workspace.create();
     const page = workspace.withFreePorts(snippet.page);
-    const [, RAFTBEAT_MEMBERS] = /^export RAFTBEAT_MEMBERS=(\S+)/m.exec(page) ?? [];
     const file = workspace.add(snippet);
     const runs = [...page.matchAll(/^RAFTBEAT_ADDRESS=(\S+) node /gm)].map(([, RAFTBEAT_ADDRESS]) =>
-      workspace.run([file], { RAFTBEAT_MEMBERS, RAFTBEAT_ADDRESS }),
+      workspace.run([file], { NODE_ENV: undefined, ...exportedBy(page), RAFTBEAT_ADDRESS }),
     );
     expect(runs).toHaveLength(3);
     const output = (): string => runs.map((run) => run.output).join('\n');
@@ -88,16 +96,35 @@ test
 
 test.concurrent.for(snippetsOfKind('service', 'cluster'))(
   '$name runs its job as a single node and shuts down cleanly',
-  (snippet, { expect }) => {
-    const env = snippet.code.includes('RAFTBEAT_SECRET') ? { RAFTBEAT_SECRET: 'x'.repeat(16) } : {};
-    return checkService(expect, snippet, env);
-  },
+  (snippet, { expect }) => checkService(expect, snippet),
 );
+
+test.concurrent('the first program of start.md runs alone in production with the variables that the page names', async ({
+  expect,
+  onTestFinished,
+}) => {
+  const [snippet] = readDocument('src/docs/start.md').snippets as [Snippet];
+  const [, RAFTBEAT_MEMBERS] =
+    /To deploy a single node, set `RAFTBEAT_MEMBERS=(\w+)`/.exec(snippet.page) ?? [];
+  const [RAFTBEAT_DATA_DIR, remove] = await makeDirectory();
+  onTestFinished(remove);
+  await checkService(expect, snippet, { NODE_ENV: undefined, RAFTBEAT_MEMBERS, RAFTBEAT_DATA_DIR });
+});
+
+test.concurrent("without NODE_ENV, the README's program fails with an error that names it", async ({
+  expect,
+}) => {
+  const [snippet] = readDocument('README.md').snippets as [Snippet];
+  await using workspace = await Workspace.create();
+  const run = workspace.run([workspace.add(snippet)], { NODE_ENV: undefined });
+  expect(await run.ends(), run.output).toBe(1);
+  expect(run.stderr).toContain('NODE_ENV=development');
+});
 
 test.concurrent.for(snippetsOfKind('vitest'))('$name passes under Vitest', async (snippet, { expect }) => {
   await using workspace = await Workspace.create();
   workspace.add(snippet, 'main.test.js');
   workspace.write('vitest.config.js', 'export default { test: { testTimeout: 0 } };');
-  const run = workspace.run([join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run']);
+  const run = workspace.run([join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run'], { NODE_ENV: undefined });
   expect(await run.ends(), run.output).toBe(0);
 });

@@ -3,7 +3,7 @@
 import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { assert, test, vi } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
+import { exportedBy, readDocument } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { PAUSE_MS } from '../../support/patience.js';
 import { until } from '../../support/runs.js';
@@ -53,7 +53,7 @@ test.concurrent.for(TRIALS)(
     await using workspace = await Workspace.create();
     const file = workspace.add(program, 'leader.mjs');
     const page = workspace.withFreePorts(program.page);
-    const [, RAFTBEAT_MEMBERS] = /^export RAFTBEAT_MEMBERS=(\S+)/m.exec(page) ?? [];
+    const exported = { NODE_ENV: undefined, ...exportedBy(page) };
     const addresses = [...page.matchAll(/^RAFTBEAT_ADDRESS=(\S+) node /gm)].map(
       ([, address = '']) => address,
     );
@@ -63,7 +63,7 @@ test.concurrent.for(TRIALS)(
     const runs = await Promise.all(
       addresses.map(async (address, at) => {
         await delay((startSeconds[at] ?? 0) * 1_000);
-        const run = workspace.run([file], { RAFTBEAT_MEMBERS, RAFTBEAT_ADDRESS: address });
+        const run = workspace.run([file], { ...exported, RAFTBEAT_ADDRESS: address });
         await until(
           () => isListening(address),
           () => `${address} to listen:\n${run.output}`,
