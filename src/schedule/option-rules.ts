@@ -54,7 +54,10 @@ const RULES: Readonly<Record<keyof ScheduleOptions, Rule>> = {
   },
   runLeaseMs: {
     isSetting: true,
-    check: [(ms) => isPositive(ms) && ms < Infinity, 'a positive, finite number, such as 60_000'],
+    check: [
+      (ms) => ms === 0 || (isPositive(ms) && ms < Infinity),
+      'a finite number of ms, or 0 for no run lease',
+    ],
     fallback: 'has no run lease',
   },
   history: {
