@@ -58,7 +58,12 @@ export async function follow(
       });
     }
   };
-  await raft.whileLeader(lead, { name: 'raftbeat/discovery', ...(signal !== undefined && { signal }) });
+  // `lead` throws only if the discovery is closed, which no retry can repair.
+  await raft.whileLeader(lead, {
+    name: 'raftbeat/discovery',
+    retry: false,
+    ...(signal !== undefined && { signal }),
+  });
 }
 
 /** A membership change; `action` is the `RaftNode` method to call. */
