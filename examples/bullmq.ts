@@ -2,8 +2,8 @@
  * A BullMQ queue with one producer, the leader, and a worker on every instance. Start Redis, then run this
  * once for each address:
  *
- *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 REDIS_URL=redis://127.0.0.1:6379
- *     RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/bullmq.ts
+ *     export NODE_ENV=development RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
+ *     REDIS_URL=redis://127.0.0.1:6379 RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/bullmq.ts
  */
 
 import { setInterval } from 'node:timers/promises';
@@ -39,7 +39,7 @@ async function produce({ signal, fencingToken }: LeaderContext): Promise<void> {
       .catch(logError);
   }
 }
-await raft.whileLeader(produce, { retry: true });
+await raft.whileLeader(produce);
 await raft.stop(); // Waits for any other job, which may still need the queue.
 await worker.close();
 await queue.close();

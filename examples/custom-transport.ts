@@ -9,6 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import {
   type MakeLeaderEvent,
+  MemoryStore,
   RaftNode,
   type RaftRequest,
   type Receive,
@@ -68,7 +69,13 @@ const PARENT = 'parent';
 async function child(ip: string): Promise<void> {
   process.on('disconnect', () => process.exit());
   if (!process.connected) process.exit(); // The parent exited during startup.
-  const raft = new RaftNode({ ip, members: MEMBERS, transport: new IpcTransport() });
+  // These nodes never restart. A service needs a durable store, such as FileStore.
+  const raft = new RaftNode({
+    ip,
+    members: MEMBERS,
+    transport: new IpcTransport(),
+    store: new MemoryStore(),
+  });
   raft.on('makeLeader', ({ leader, term }: MakeLeaderEvent) => {
     console.log(`${ip}: ${leader.ip === ip ? 'elected' : `following ${leader.ip}`} in term ${term}`);
     post({ from: ip, to: PARENT, id: leader.ip });

@@ -5,7 +5,7 @@
  *
  * Open one of the URLs that it prints, enter the token, read the error, and choose "Run again". The replicas
  * share a process and keep their records in memory. In production, each is a process of its own, and the
- * records are in a database, such as `inPostgres(pool, 'billing')`.
+ * records are in a database, such as `inPostgres(pool, 'billing', { schema: 'public' })`.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

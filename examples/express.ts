@@ -1,7 +1,7 @@
 /**
  * An Express service with a job that runs on only one instance. Start three instances:
  *
- *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
+ *     export NODE_ENV=development RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
  *     PORT=3001 RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/express.ts
  *     PORT=3002 RAFTBEAT_ADDRESS=127.0.0.1:7002 node --import tsx examples/express.ts
  *     PORT=3003 RAFTBEAT_ADDRESS=127.0.0.1:7003 node --import tsx examples/express.ts
@@ -45,5 +45,4 @@ async function job({ signal, fencingToken }: LeaderContext): Promise<void> {
     await sleep(1_000, undefined, { signal });
   }
 }
-// Without retry, one failed step would reject this call, and end the process.
-await raft.whileLeader(job, { retry: true });
+await raft.whileLeader(job);

@@ -2,7 +2,7 @@
  * A Fastify service with a job and a route that run only on the leader. Start three instances, each with its
  * own two ports:
  *
- *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
+ *     export NODE_ENV=development RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
  *     PORT=3001 RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/fastify.ts
  *
  * `GET /` shows the leader. Followers answer `POST /jobs` with 503. To send these requests to the leader,
@@ -47,5 +47,4 @@ async function job({ signal, fencingToken }: LeaderContext): Promise<void> {
     await sleep(1_000, undefined, { signal });
   }
 }
-// Without retry, one failed step would reject this call, and end the process.
-await raft.whileLeader(job, { retry: true });
+await raft.whileLeader(job);

@@ -3,11 +3,12 @@
  * database rejects the old leader's late write. Run this once for each address, pause the leader with
  * SIGSTOP, and resume it with SIGCONT:
  *
- *     M=127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003
+ *     export NODE_ENV=development M=127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003
  *     node --import tsx examples/fencing.ts 127.0.0.1:3001 $M redis://127.0.0.1:6379
  *
- * The last argument can also be a `postgres://` URL or the HTTP URL of an S3 object. The default 500 ms
- * election timeout keeps the demonstration quick; in a service, use `fromEnv` or `preset: 'service'`.
+ * The last argument can also be a `postgres://` URL or the HTTP URL of an S3 object. To keep the demonstration
+ * short, the nodes have a 500 ms election timeout, no secret, and no store, so their tokens start again at 1 if
+ * all of them restart. In a service, use `fromEnv`.
  */
 import { setTimeout as work } from 'node:timers/promises';
 import { RaftNode } from 'raftbeat';
@@ -30,24 +31,21 @@ const raft = new RaftNode({
 await raft.start();
 console.log(`${ip} started`);
 
-await raft.whileLeader(
-  async ({ signal, fencingToken }) => {
-    console.log(`elected with fencing token ${fencingToken}`);
-    for (let line = 1; !signal.aborted; line++) {
-      console.log(`working on line ${line}`);
-      await work(WORK_MS);
-      try {
-        const isWritten = await report.write(fencingToken, `line ${line} of ${ip}`);
-        console.log(isWritten ? `wrote line ${line}` : `rejected: token ${fencingToken} is stale`);
-        if (!isWritten) return;
-      } catch (error) {
-        // The store may be restarting. Throwing would hand over to a node with the same problem.
-        console.error(`could not write line ${line}: ${error}`);
-      }
+await raft.whileLeader(async ({ signal, fencingToken }) => {
+  console.log(`elected with fencing token ${fencingToken}`);
+  for (let line = 1; !signal.aborted; line++) {
+    console.log(`working on line ${line}`);
+    await work(WORK_MS);
+    try {
+      const isWritten = await report.write(fencingToken, `line ${line} of ${ip}`);
+      console.log(isWritten ? `wrote line ${line}` : `rejected: token ${fencingToken} is stale`);
+      if (!isWritten) return;
+    } catch (error) {
+      // The store may be restarting. Throwing would hand over to a node with the same problem.
+      console.error(`could not write line ${line}: ${error}`);
     }
-  },
-  { retry: true },
-);
+  }
+});
 await report.close();
 
 function open(text: string): Promise<Guarded> {

@@ -2,8 +2,8 @@
  * Replaces node-cron's `cron.schedule()`, which fires in every process, with a schedule that runs once across
  * all of them. Start it once for each address, then kill the leader:
  *
- *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 REPORT_CRON='* * * * * *'
- *     RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/node-cron.ts
+ *     export NODE_ENV=development RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
+ *     REPORT_CRON='* * * * * *' RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/node-cron.ts
  *
  * The registry cannot lease runs, so a deploy aborts the job's signal at once, and the next leader starts the run
  * again. A job that ignores its signal has `handoverMs` (5 s) to finish first.

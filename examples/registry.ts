@@ -5,9 +5,10 @@
  *
  *     node --import tsx examples/registry.ts
  */
+import { randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Datum, RaftNode } from 'raftbeat';
+import { type Datum, MemoryStore, RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { freeAddresses } from '../src/cli/demo/addresses.js';
 import { Services } from './registry/services.js';
@@ -22,8 +23,15 @@ const READERS = 50;
 
 const [observer = '', ...ips] = await freeAddresses(4);
 const members = [...ips.map((ip) => ({ ip })), { ip: observer, observer: true }];
-const services = new Services(ips, members);
-const watcher = new RaftNode({ ip: observer, members, transport: new HttpTransport(), registry: true });
+const secret = randomBytes(32).toString('hex');
+const services = new Services(ips, members, secret);
+const watcher = new RaftNode({
+  ip: observer,
+  members,
+  transport: new HttpTransport({ secret }),
+  store: new MemoryStore(),
+  registry: true,
+});
 let waitsFor = '';
 let stepTimer: NodeJS.Timeout | undefined;
 

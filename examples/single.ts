@@ -3,9 +3,9 @@
  *
  *     node --import tsx examples/single.ts
  */
-import { RaftNode } from 'raftbeat';
+import { MemoryStore, RaftNode } from 'raftbeat';
 
-const raft = new RaftNode({ ip: 'me' });
+const raft = new RaftNode({ ip: 'me', store: new MemoryStore() });
 raft.on('makeLeader', ({ leader, term }) => console.log(`${leader.ip} is the leader in term ${term}`));
 await raft.start();
 

@@ -37,7 +37,7 @@ groups:
         annotations:
           summary: '{{ $labels.ip }} lost its data and cannot vote, which reduces fault tolerance'
 
-      # This does not fire while stop() is waiting for a run with runLeaseMs. Give such a run a timeoutMs, so that
+      # This does not fire while stop() is waiting for a leased run. Give such a run a timeoutMs, so that
       # a hung run cannot suppress the alert forever.
       - alert: MemberStopped
         expr: raftbeat_running{job="billing"} == 0 unless raftbeat_leased_runs > 0

@@ -1,7 +1,10 @@
 // Three workers on one machine, in pm2's cluster mode.
+//   Once:   sudo install -d -m 700 -o "$USER" /etc/billing /var/lib/billing
+//           openssl rand -hex 32 > /etc/billing/secret
 //   Start:  pm2 start ecosystem.config.cjs
 //   Deploy: pm2 reload billing --parallel 1
 // By default pm2 reloads two workers at a time, which loses the quorum for a few seconds.
+// After you change `env`, run `pm2 restart ecosystem.config.cjs`. A command that names `billing` keeps the old values.
 module.exports = {
   apps: [
     {
@@ -12,8 +15,9 @@ module.exports = {
       env: {
         // One member per worker, selected by NODE_APP_INSTANCE.
         RAFTBEAT_MEMBERS: '127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003',
-        // If each release has its own folder, use an absolute path outside it, or every deploy loses the store.
-        RAFTBEAT_DATA_DIR: 'data',
+        RAFTBEAT_SECRET_FILE: '/etc/billing/secret',
+        // Keep this outside the release's folder, which a deploy may replace.
+        RAFTBEAT_DATA_DIR: '/var/lib/billing',
       },
       // During a reload, pm2 starts a new worker and then waits this long before it stops the old worker. The
       // new worker waits in start() until the old worker has stopped, and then cannot vote for one election

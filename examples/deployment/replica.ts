@@ -43,12 +43,9 @@ createServer((request, response) => {
   );
 }).listen(Number(PORT), POD_IP);
 
-await raft.whileLeader(
-  async ({ signal, fencingToken }) => {
-    while (!signal.aborted) {
-      console.log(`sending invoices with fencing token ${fencingToken}`);
-      await delay(1_000, undefined, { signal });
-    }
-  },
-  { retry: true },
-);
+await raft.whileLeader(async ({ signal, fencingToken }) => {
+  while (!signal.aborted) {
+    console.log(`sending invoices with fencing token ${fencingToken}`);
+    await delay(1_000, undefined, { signal });
+  }
+});

@@ -1,9 +1,8 @@
 /**
  * The program that the Kubernetes StatefulSet, Compose and pm2 files in this folder run. Those files
- * configure the program with `RAFTBEAT_` variables. If no such variable is set, the program runs as a single
- * node:
+ * configure the program with `RAFTBEAT_` variables. To run it as a single process:
  *
- *     node --import tsx examples/deployment/service.ts
+ *     RAFTBEAT_MEMBERS=local RAFTBEAT_DATA_DIR="$PWD/.raftbeat" node --import tsx examples/deployment/service.ts
  */
 import { fromEnv } from 'raftbeat/env';
 
@@ -12,6 +11,4 @@ await raft.start();
 
 // `whileLeader` rejects if the node fails, for example on a full disk. The process then exits with code 1,
 // and its supervisor restarts it.
-await raft.whileLeader(({ fencingToken }) => console.log(`running the job with token ${fencingToken}`), {
-  retry: true,
-});
+await raft.whileLeader(({ fencingToken }) => console.log(`running the job with token ${fencingToken}`));

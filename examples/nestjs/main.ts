@@ -2,14 +2,14 @@
  * A NestJS service with a cron job, an interval and a poller on one instance. Start it once for each address:
  *
  *     export TSX_TSCONFIG_PATH=examples/nestjs/tsconfig.json REPORT_CRON='* * * * * *'
- *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
+ *     export NODE_ENV=development RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
  *     RAFTBEAT_ADDRESS=127.0.0.1:7001 PORT=3001 node --import tsx examples/nestjs/main.ts
  *
  * Any instance reports the status: `curl 127.0.0.1:3001/api/schedules`. If you set RAFTBEAT_UI_TOKEN, it also
  * serves the dashboard at `/jobs`.
  *
  * Plain `forRoot()` cannot lease runs, so a deploy aborts a run's signal at once. A method that ignores the signal
- * has 5 s (`handoverMs`) to finish. An interrupted run is lost.
+ * has 60 s (`handoverMs`) to finish. An interrupted run is lost.
  * To let runs finish, see "Choose the elector" in src/docs/frameworks.md.
  */
 import { setTimeout as delay } from 'node:timers/promises';

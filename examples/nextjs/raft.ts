@@ -24,7 +24,7 @@ export async function startRaft(): Promise<void> {
     await raft.start();
     // Do not await `whileLeader`, because it resolves only at shutdown. It rejects if the node fails, for
     // example on a full disk.
-    raft.whileLeader(job, { retry: true }).catch(exit);
+    raft.whileLeader(job).catch(exit);
   } catch (error) {
     exit(error);
   }

@@ -15,5 +15,5 @@ export function runJobs(jobs, { poll, sendReport }) {
     retryDelaysMs: [60_000, 600_000],
   };
   jobs.schedule(nightly, sendReport);
-  return jobs.whileLeader(poller, { retry: true });
+  return jobs.whileLeader(poller);
 }

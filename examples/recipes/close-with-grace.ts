@@ -2,7 +2,7 @@
  * A shutdown library such as close-with-grace calls one function for both signals and uncaught errors. Use it
  * instead of your own handlers, and tell `stop()` which of the two it was.
  *
- *     node --import tsx examples/recipes/close-with-grace.ts
+ *     NODE_ENV=development node --import tsx examples/recipes/close-with-grace.ts
  */
 import closeWithGrace from 'close-with-grace';
 import { fromEnv } from 'raftbeat/env';
@@ -15,4 +15,4 @@ closeWithGrace({ delay: 30_000 }, async ({ err }) => {
 });
 
 await raft.start();
-await raft.whileLeader(() => console.log('running the job'), { retry: true });
+await raft.whileLeader(() => console.log('running the job'));

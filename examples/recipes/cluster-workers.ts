@@ -2,9 +2,10 @@
  * Graceful shutdown under `node:cluster`. A deploy signals only the primary, and if the primary exits, Node.js ends
  * its workers at once. This primary passes the signal on, and waits for its workers.
  *
- *     node --import tsx examples/recipes/cluster-workers.ts
+ *     NODE_ENV=development node --import tsx examples/recipes/cluster-workers.ts
  *
- * If your primary replaces workers that exit, it must stop doing so after the signal.
+ * In production, give each worker its own `FileStore`. If your primary replaces workers that exit, it must stop
+ * doing so after the signal.
  */
 import cluster from 'node:cluster';
 import { once } from 'node:events';
@@ -26,12 +27,9 @@ if (cluster.isPrimary) {
   const ip = String(process.env['NODE_ID']);
   const raft = new RaftNode({ ip, members, transport: new ClusterTransport(), stopOnSignals: true });
   await raft.start();
-  await raft.whileLeader(
-    async ({ signal }) => {
-      console.log('running the job on', ip);
-      await once(signal, 'abort');
-      console.log('the job has ended');
-    },
-    { retry: true },
-  );
+  await raft.whileLeader(async ({ signal }) => {
+    console.log('running the job on', ip);
+    await once(signal, 'abort');
+    console.log('the job has ended');
+  });
 }

@@ -1,7 +1,9 @@
 // Finds nodes whose addresses can change. `find` is your own function, or `bySrv`, `byAddress` or `byFile`.
 // The transport asks for the address on every request. An outdated one is safe, because a node rejects
-// requests that are meant for another id. Set RAFTBEAT_SECRET, which is required because a lookup could
-// return a remote address.
+// requests that are meant for another id. It needs a secret even in development, because a lookup could
+// return a remote address:
+//
+//   NODE_ENV=development RAFTBEAT_SECRET=$(openssl rand -hex 32) npx tsx examples/recipes/discovery.ts
 import { Discovery } from 'raftbeat/discovery';
 import { fromEnv } from 'raftbeat/env';
 
@@ -14,6 +16,6 @@ const raft = fromEnv({ ip: 'billing-0', members, http: { address: discovery.addr
 await raft.start();
 console.log('the leader is', (await raft.waitForLeader()).ip);
 // With `registry: true`, a service can add the nodes that it discovers:
-// await Promise.all([follow(raft, discovery), raft.whileLeader(job, { retry: true })]);
+// await Promise.all([follow(raft, discovery), raft.whileLeader(job)]);
 await raft.stop();
 discovery.close();

@@ -1,6 +1,6 @@
 // Adapts a logger that takes the message first. raftbeat calls `info(fields, message)`.
 import { configure, getConsoleSink, getLogger } from '@logtape/logtape';
-import { RaftNode } from 'raftbeat';
+import { MemoryStore, RaftNode } from 'raftbeat';
 
 await configure({ sinks: { console: getConsoleSink() }, loggers: [{ category: [], sinks: ['console'] }] });
 
@@ -9,6 +9,6 @@ const log = getLogger('raftbeat');
 const at = (level) => (fields, message) => log[level]('{message}', { ...fields, message });
 const logger = { info: at('info'), warn: at('warn'), error: at('error') };
 
-const raft = new RaftNode({ ip: 'billing', logger });
+const raft = new RaftNode({ ip: 'billing', store: new MemoryStore(), logger });
 await raft.elect();
 await raft.stop();

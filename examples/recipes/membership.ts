@@ -1,11 +1,11 @@
 // Adds a node to a cluster with a registry, makes it a voter, and removes it again. Each change is retried on
 // `BUSY`, which can mean that the previous change has not committed, or that the new node has not caught up.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MemoryNetwork, RaftError, RaftNode } from 'raftbeat';
+import { MemoryNetwork, MemoryStore, RaftError, RaftNode } from 'raftbeat';
 
 const network = new MemoryNetwork();
 const create = (ip: string, members: string[]): RaftNode =>
-  new RaftNode({ ip, members, registry: true, transport: network.transport() });
+  new RaftNode({ ip, members, registry: true, transport: network.transport(), store: new MemoryStore() });
 
 async function retryWhileBusy<T>(change: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {

@@ -1,9 +1,9 @@
 /**
  * A provider that hands over leadership if this instance's own connection pool fails.
  *
- * Set `timeoutMs` too, as in `schedules: { record, runLeaseMs: 60_000, timeoutMs: 600_000 }`, or a run that hangs
- * on the broken pool blocks its schedule. Its own instance still waits for that run after the timeout, unless you
- * set `maxAbandoned`. Each `resign()` interrupts your other jobs, except leased runs.
+ * Set `timeoutMs` too, as in `schedules: { record, timeoutMs: 600_000 }`, or a run that hangs on the broken pool
+ * blocks its schedule. Its own instance still waits for that run after the timeout, unless you set
+ * `maxAbandoned`. Each `resign()` interrupts your other jobs, except leased runs.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Inject, Injectable } from '@nestjs/common';

@@ -85,4 +85,4 @@ async function mail({ signal, fencingToken }: LeaderContext): Promise<void> {
   }
 }
 
-await Promise.all([poller.whileLeader(poll, { retry: true }), mailer.whileLeader(mail, { retry: true })]);
+await Promise.all([poller.whileLeader(poll), mailer.whileLeader(mail)]);

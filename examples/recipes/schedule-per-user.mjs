@@ -11,8 +11,10 @@
 // - To disable a schedule for a while, use `pause()`. If you abort it and add it again, the runs in between are
 //   reported as lost unless they are made up.
 //
-// With a database, add `record` and `runLeaseMs: 60_000` to the options. In NestJS, do so too, because the module's
-// defaults apply only to decorated methods, and use the injected elector as `raft`.
+// With a database, add `record` to the options. In NestJS, do so too, because the module's defaults apply only to
+// decorated methods, and use the injected elector as `raft`.
+//
+//   NODE_ENV=development node examples/recipes/schedule-per-user.mjs
 import { fromEnv } from 'raftbeat/env';
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 

@@ -34,4 +34,4 @@ try {
 const raft = new Replica({ record: inPostgres(pool, 'billing', { schema: 'public' }), stopOnSignals: true });
 await raft.start();
 console.log('ready for requests');
-await raft.whileLeader(() => console.log('running the job'), { retry: true });
+await raft.whileLeader(() => console.log('running the job'));

@@ -1,6 +1,7 @@
 /** One process of the example. It registers itself, and then publishes orders until its parent stops it. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Member, RaftNode } from 'raftbeat';
+import { secretsFromEnv } from 'raftbeat/env';
 import { FileStore } from 'raftbeat/file';
 import { HttpTransport } from 'raftbeat/http';
 
@@ -19,7 +20,7 @@ const [ip = '', members = '[]', file = ''] = process.argv.slice(2);
 const raft = new RaftNode({
   ip,
   members: JSON.parse(members) as Member[],
-  transport: new HttpTransport(),
+  transport: new HttpTransport({ secret: secretsFromEnv() }),
   store: new FileStore(file),
   registry: true,
 });

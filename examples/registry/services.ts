@@ -95,7 +95,7 @@ export class Services {
   readonly #directory = mkdtempSync(join(tmpdir(), 'raftbeat-'));
   #isOver = false;
 
-  constructor(ips: readonly string[], members: readonly Member[]) {
+  constructor(ips: readonly string[], members: readonly Member[], secret: string) {
     // Clean up even if the example ends unexpectedly.
     process.once('exit', () => this.#removeAll());
     let failed: (error: Error) => void = () => {};
@@ -107,7 +107,7 @@ export class Services {
       const args = [ip, JSON.stringify(members), join(this.#directory, `service-${index + 1}`)];
       const start = (): ChildProcess => {
         if (this.#isOver) throw new Error('the example is shutting down');
-        return fork(SERVICE, args);
+        return fork(SERVICE, args, { env: { ...process.env, RAFTBEAT_SECRET: secret } });
       };
       return new Service(ip, { start, failed, acknowledged: (key) => this.acknowledged.add(key) });
     });

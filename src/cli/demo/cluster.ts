@@ -1,8 +1,10 @@
 import { type ChildProcess, fork } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { env } from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { PeerState } from '../../core/peer.js';
@@ -51,6 +53,8 @@ export class DemoCluster {
   /** Called whenever a member sends a message or exits. */
   changed: () => void = () => {};
   readonly #directory = mkdtempSync(join(tmpdir(), 'raftbeat-'));
+  /** The secret is passed in the environment, because other users can read a process's arguments. */
+  readonly #env = { ...env, RAFTBEAT_SECRET: randomBytes(32).toString('hex') };
   #failure: Error | null = null;
   /** The signal to inject during the next job step. */
   #signal: Injection['signal'] | null = null;
@@ -89,7 +93,7 @@ export class DemoCluster {
   start(member: Member): number | undefined {
     const { ip } = member;
     const ips = this.members.map((each) => each.ip).join(',');
-    const process = fork(PEER, [ip, ips, this.#storePath(ip)]);
+    const process = fork(PEER, [ip, ips, this.#storePath(ip)], { env: this.#env });
     Object.assign(member, { process, injectedSignal: null, report: null });
     process.on('message', (message: Message) => this.#onMessage(member, message));
     process.once('error', (error) => this.fail(error));

@@ -19,10 +19,11 @@ const STEP_MS = 100;
 const LONG_STEP_MS = 400;
 
 const [ip = '', members = '', file = ''] = process.argv.slice(2);
+const secret = process.env['RAFTBEAT_SECRET'];
 const raft = new RaftNode({
   ip,
   members: members.split(','),
-  transport: new HttpTransport(),
+  transport: new HttpTransport({ secret }),
   store: new FileStore(file),
   stopOnSignals: ['SIGTERM'],
 });
