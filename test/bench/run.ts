@@ -10,6 +10,8 @@ import { findMysql } from '../support/servers/mysql.js';
 import { ignoreShellSettings } from '../support/shell-settings.js';
 
 ignoreShellSettings();
+// Many benchmarks leave out the secret or the store, so as to measure the rest.
+process.env['NODE_ENV'] = 'development';
 
 interface Part {
   /** The programs to build: the benchmark, then its child processes. */

@@ -36,7 +36,8 @@ async function startRaftbeat(instance: number): Promise<void> {
   const pool = new pg.Pool({ connectionString: url }).on('error', () => {});
   // Equal options would make the instances share one connection, and what it has read.
   const options = { uri: url, connectAttributes: { instance: String(instance) } };
-  const open = (name: string) => (url.startsWith('mysql:') ? inMysql(options, name) : inPostgres(pool, name));
+  const open = (name: string) =>
+    url.startsWith('mysql:') ? inMysql(options, name) : inPostgres(pool, name, { schema: 'public' });
   const raft = new Replica({ record: open('billing') });
   await raft.start();
   const record = open('billing-schedules');

@@ -13,7 +13,7 @@ raft.on('warning', () => {});
 async function open(url: string): Promise<SharedRecord> {
   if (url.startsWith('postgres:')) {
     const { Pool } = await import('pg');
-    return inPostgres(new Pool({ connectionString: url, max: 1 }), 'bench');
+    return inPostgres(new Pool({ connectionString: url, max: 1 }), 'bench', { schema: 'public' });
   }
   if (url.startsWith('mongodb:')) {
     const { MongoClient } = await import('mongodb');

@@ -47,7 +47,7 @@ const calls = {
   start: async (): Promise<void> => {
     for (let at = 0; at < Number(count); at++) {
       const group = host.group(`tenant-${at}`);
-      if (hasJobs === 'true') void group.whileLeader(({ signal }) => once(signal, 'abort'), { retry: true });
+      if (hasJobs === 'true') void group.whileLeader(({ signal }) => once(signal, 'abort'));
     }
     await host.start();
   },

@@ -26,7 +26,7 @@ export async function startNode(at: number, { members, registry }: Cluster, cloc
 export async function startReplica(connectionString: string, clock: Clock): Promise<Replica> {
   const { Pool } = await import('pg');
   const { inPostgres, Replica } = await import('raftbeat/replicas');
-  const record = inPostgres(new Pool({ connectionString }), `bench-${process.pid}`);
+  const record = inPostgres(new Pool({ connectionString }), `bench-${process.pid}`, { schema: 'public' });
   const raft = new Replica({ record, clock });
   await raft.on('warning', () => {}).start();
   return raft;

@@ -23,7 +23,7 @@ const MAX_IDLE_CPU_MS = 50;
 endWithParent();
 const { idleSchedules, databaseUrl }: Setup = JSON.parse(process.argv[2] ?? '');
 const record = databaseUrl
-  ? inPostgres(new pg.Pool({ connectionString: databaseUrl }), `idle-${idleSchedules}`)
+  ? inPostgres(new pg.Pool({ connectionString: databaseUrl }), `idle-${idleSchedules}`, { schema: 'public' })
   : undefined;
 const raft = fromEnv({ registry: record === undefined, stopOnSignals: false });
 const distantMonth = ((new Date().getUTCMonth() + 6) % 12) + 1;

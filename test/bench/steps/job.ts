@@ -17,12 +17,14 @@ const track = (socket: Socket): Socket => sockets[sockets.push(socket) - 1] as S
 const name = crypto.randomUUID();
 const record = url.startsWith('mysql:')
   ? inMysql({ uri: url, ssl, stream: () => track(connect(Number(new URL(url).port), '127.0.0.1')) }, name)
-  : inPostgres(new pg.Pool({ connectionString: url, ssl, stream: () => track(new Socket()) }), name);
+  : inPostgres(new pg.Pool({ connectionString: url, ssl, stream: () => track(new Socket()) }), name, {
+      schema: 'public',
+    });
 
 endWithParent();
 const raft = new Replica({ record: new MemoryRecord() }).on('warning', () => {}).on('error', () => {});
 await raft.elect();
-void schedule(raft, { name: 'export', cron: '@yearly', record, runLeaseMs: 60_000 }, async ({ signal }) => {
+void schedule(raft, { name: 'export', cron: '@yearly', record }, async ({ signal }) => {
   await raft.resign();
   const startedAt = performance.now();
   const elapsed = (): number => Math.round((performance.now() - startedAt) / 1_000);

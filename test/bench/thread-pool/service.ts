@@ -40,4 +40,4 @@ process.on('message', (waitMs: number) => waitMs > 0 && keepThreadPoolBusy(waitM
 const raft = await start();
 raft.on('warning', ({ code }) => process.send?.({ code }));
 raft.on('error', () => {});
-await raft.whileLeader(() => void process.send?.({ leads: true }), { retry: true });
+await raft.whileLeader(() => void process.send?.({ leads: true }));
