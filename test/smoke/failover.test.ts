@@ -14,6 +14,8 @@ test('in a three-process cluster, another process takes over the job when the le
   cleanups.push(remove);
   const members = await freeAddresses(3);
   const env = {
+    NODE_ENV: undefined,
+    RAFTBEAT_DATA_DIR: directory,
     RAFTBEAT_MEMBERS: members.join(),
     RAFTBEAT_SECRET: 'a secret that all three share',
     RAFTBEAT_TIMEOUT_MS: '1000',

@@ -23,10 +23,10 @@ export async function hasPm2(): Promise<boolean> {
   return false;
 }
 
-/** Returns the environment for a private pm2 daemon in `home`. */
+/** Returns the environment for a private pm2 daemon in `home`. As on a server, `NODE_ENV` is unset. */
 export function pm2Env(home: string): NodeJS.ProcessEnv {
   // Unless a file named `touch` exists, pm2 reports a new installation to its vendor's server.
   mkdirSync(home, { recursive: true });
   writeFileSync(join(home, 'touch'), '');
-  return { ...process.env, PM2_HOME: home, PM2_DISABLE_VERSION_CHECK: 'true' };
+  return { ...process.env, NODE_ENV: undefined, PM2_HOME: home, PM2_DISABLE_VERSION_CHECK: 'true' };
 }

@@ -1,5 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { PATIENCE_MS } from './patience.js';
@@ -64,10 +66,17 @@ export class Run implements AsyncDisposable {
   }
 }
 
+/** Returns the `NODE_ENV` that the commands in an example's header comment set, to replace that of the test. */
+export function exampleEnv(example: string): NodeJS.ProcessEnv {
+  const [header = ''] = readFileSync(join(ROOT, 'examples', example), 'utf8').split(/^import /m);
+  return { NODE_ENV: /\bNODE_ENV=(\w+)/.exec(header)?.[1] };
+}
+
 /** Runs an example with the command in its header comment. It imports the build, which loads faster than `src`. */
 export function runExample(example: string, args: readonly string[] = [], env: NodeJS.ProcessEnv = {}): Run {
   return new Run(['--import', 'tsx', `examples/${example}`, ...args], {
     TSX_TSCONFIG_PATH: 'test/support/tsconfig.examples.json',
+    ...exampleEnv(example),
     ...env,
   });
 }

@@ -30,11 +30,11 @@ describe.each([
       'main.mjs',
       `import Koa from 'koa${koa}';
       import session from 'session${session}';
-      import { RaftNode } from 'raftbeat';
+      import { MemoryStore, RaftNode } from 'raftbeat';
       import { dashboard } from 'raftbeat/dashboard';
       import { schedule } from 'raftbeat/schedule';
 
-      const raft = new RaftNode({ ip: 'billing', registry: true, stopOnSignals: true });
+      const raft = new RaftNode({ ip: 'billing', store: new MemoryStore(), registry: true, stopOnSignals: true });
       await raft.elect();
       schedule(raft, { name: 'report', cron: '0 3 29 2 *' }, () => console.log('sending the report'));
       const app = new Koa({ keys: ['the key of a test session'] });

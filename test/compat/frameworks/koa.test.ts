@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { freeAddresses } from '../../support/ports.js';
 import { until } from '../../support/runs.js';
@@ -12,8 +13,9 @@ test("a Koa service's winston log shows each leader change and its cause", async
   project.write('main.mjs', readFileSync(new URL('koa-service.mjs', import.meta.url), 'utf8'));
   await project.install('koa@3', 'winston@3', 'close-with-grace@2');
   const members = await freeAddresses(3);
+  const env = { RAFTBEAT_MEMBERS: members.join(), RAFTBEAT_DATA_DIR: join(project.root, 'data') };
   const start = (ip: string) =>
-    project.start([process.execPath, 'main.mjs'], { RAFTBEAT_MEMBERS: members.join(), RAFTBEAT_ADDRESS: ip });
+    project.start([process.execPath, 'main.mjs'], { ...env, RAFTBEAT_ADDRESS: ip });
   const runs = new Map(members.map((ip) => [ip, start(ip)]));
 
   /** Waits until every instance has logged the same leader, in a term above `after`. */

@@ -1,7 +1,7 @@
 // Logs a job's error, which contains a key, through the logger that the argument names. Each logger masks what it can.
 import bunyan from 'bunyan';
 import { pino } from 'pino';
-import { RaftNode } from 'raftbeat';
+import { MemoryStore, RaftNode } from 'raftbeat';
 import { Logger as Tslog4 } from 'tslog4';
 import { Logger as Tslog5 } from 'tslog5';
 import winston from 'winston';
@@ -48,10 +48,10 @@ const LOGGERS = {
 };
 
 const [name, type] = process.argv.slice(2);
-const raft = new RaftNode({ ip: 'billing', logger: LOGGERS[name](type) });
+const raft = new RaftNode({ ip: 'billing', store: new MemoryStore(), logger: LOGGERS[name](type) });
 await raft.elect();
 await new Promise((resolve) => {
   raft.once('error', resolve);
-  void raft.whileLeader(() => Promise.reject(new Error('the bank refused key-4711')), { retry: true });
+  void raft.whileLeader(() => Promise.reject(new Error('the bank refused key-4711')));
 });
 await raft.stop();

@@ -16,7 +16,7 @@ export async function POST(request: Request) {
 
 const SLOW_RUN = `
 if (process.env.SLOW_RUN) {
-  const options = { name: 'export', cron: '* * * * * *', record: new MemoryRecord(), runLeaseMs: 60_000 };
+  const options = { name: 'export', cron: '* * * * * *', record: new MemoryRecord() };
   schedule(raft, options, async () => {
     console.log('run started');
     await sleep(12_000);

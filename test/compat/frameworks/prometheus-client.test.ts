@@ -10,11 +10,11 @@ const programs = isRecent ? dirname(process.execPath) : await condaPrograms('nod
 
 const programFor = (client: string): string => `
   import { register } from '${client}';
-  import { RaftNode } from 'raftbeat';
+  import { MemoryStore, RaftNode } from 'raftbeat';
   import { exportToPrometheus } from 'raftbeat/prometheus';
 
   async function main() {
-    const raft = new RaftNode({ ip: 'billing', preset: 'service' });
+    const raft = new RaftNode({ ip: 'billing', store: new MemoryStore(), preset: 'service' });
     const end = exportToPrometheus(raft, register);
     await raft.elect();
     await register.metrics(); // a second scrape must not add to the counters

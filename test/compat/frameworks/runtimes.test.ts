@@ -44,7 +44,7 @@ const server = createServer((request, response) => {
   request.resume().on('end', () => response.writeHead(404).end());
 });
 await once(server.listen(0, '127.0.0.1'), 'listening');
-const transport = new HttpTransport({ listen: false, address: () => '127.0.0.1:' + server.address().port });
+const transport = new HttpTransport({ listen: false, secret: 'the secret of a test cluster', address: () => '127.0.0.1:' + server.address().port });
 await transport.start('a', () => {});
 const { signal } = new AbortController();
 const ask = () => transport.request('b', { type: 'peer' }, { signal }).catch(({ code }) => code);

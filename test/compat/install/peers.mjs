@@ -6,7 +6,7 @@ import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { metrics } from '@opentelemetry/api';
 import { Registry } from 'prom-client';
-import { RaftNode } from 'raftbeat';
+import { MemoryStore, RaftNode } from 'raftbeat';
 import { LmdbStore } from 'raftbeat/lmdb';
 import { inMysql } from 'raftbeat/mysql';
 import { RaftbeatModule, WhileLeader } from 'raftbeat/nestjs';
@@ -82,7 +82,8 @@ class App {
   }
 }
 WhileLeader()(App.prototype, 'poll');
-Module({ imports: [RaftbeatModule.forRoot({ elector: () => new RaftNode({ ip: 'nest', preset }) })] })(App);
+const elector = () => new RaftNode({ ip: 'nest', store: new MemoryStore(), preset });
+Module({ imports: [RaftbeatModule.forRoot({ elector })] })(App);
 const app = await NestFactory.createApplicationContext(App, { logger: false });
 while (steps.length === 0) await delay(10);
 await app.close();

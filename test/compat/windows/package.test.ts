@@ -5,6 +5,8 @@ import { Project } from '../frameworks/project.js';
 import { Wine, windowsNode } from './wine.js';
 
 const node = (await windowsNode()) ?? '';
+/** `set NODE_ENV=development && node service.mjs` leaves this space in the value. */
+const LOCAL = { NODE_ENV: 'development ' };
 
 describe.skipIf(node === '')('the packed package on Node for Windows', () => {
   let project: Project;
@@ -41,7 +43,7 @@ describe.skipIf(node === '')('the packed package on Node for Windows', () => {
   });
 
   test('Ctrl+C stops the job, releases the lock and ends the process', async () => {
-    const service = wine.start([node, 'service.mjs'], { RAFTBEAT_DATA_DIR: 'SIGINT' });
+    const service = wine.start([node, 'service.mjs'], { ...LOCAL, RAFTBEAT_DATA_DIR: 'SIGINT' });
     await service.says('job started');
     service.signal('SIGINT');
     expect(await service.ended).toBe(1);
@@ -53,14 +55,14 @@ describe.skipIf(node === '')('the packed package on Node for Windows', () => {
     ['SIGHUP', 129],
     ['SIGBREAK', 149],
   ])('%s stops the job, releases the lock and exits with %i', async (signal, code) => {
-    const service = wine.start([node, 'service.mjs', signal], { RAFTBEAT_DATA_DIR: signal });
+    const service = wine.start([node, 'service.mjs', signal], { ...LOCAL, RAFTBEAT_DATA_DIR: signal });
     expect(await service.ended, service.output()).toBe(code);
     expect(service.output()).toMatch(/job stopped\n$/);
     expect(filesIn(signal)).toEqual(['raft-local']);
   });
 
   test('a paused process keeps its lock until it is killed', async () => {
-    const env = { RAFTBEAT_DATA_DIR: 'paused' };
+    const env = { ...LOCAL, RAFTBEAT_DATA_DIR: 'paused' };
     const first = wine.start([node, 'service.mjs'], env);
     await first.says('job started');
     first.signal('SIGSTOP');
@@ -71,7 +73,7 @@ describe.skipIf(node === '')('the packed package on Node for Windows', () => {
   });
 
   test('a lower-case variable is used without a warning', async () => {
-    const service = wine.start([node, 'service.mjs', 'SIGHUP'], { raftbeat_data_dir: 'lower' });
+    const service = wine.start([node, 'service.mjs', 'SIGHUP'], { ...LOCAL, raftbeat_data_dir: 'lower' });
     await service.ended;
     expect(filesIn('lower')).toEqual(['raft-local']);
     expect(service.output()).not.toContain('ignoring');
@@ -79,7 +81,7 @@ describe.skipIf(node === '')('the packed package on Node for Windows', () => {
 
   test('a UTF-16 env file causes a warning', async () => {
     writeFileSync(join(project.root, '.env'), '\uFEFFRAFTBEAT_DATA_DIR=data\r\n', 'utf16le');
-    const service = wine.start([node, '--env-file=.env', 'service.mjs', 'SIGHUP']);
+    const service = wine.start([node, '--env-file=.env', 'service.mjs', 'SIGHUP'], LOCAL);
     await service.ended;
     expect(service.output()).toContain('UTF-16');
   });

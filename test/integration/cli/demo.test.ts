@@ -47,6 +47,7 @@ test('`raftbeat demo` shows three safe failovers and cleans up', async () => {
 test('the demo succeeds when signals behave as they do on Windows', async () => {
   const preload = new URL('windows-signals.mjs', import.meta.url).href;
   await using demo = new Run(['--import', preload, 'dist/cli/main.js', 'demo'], {
+    NODE_ENV: undefined,
     TMPDIR: directory,
     TEMP: directory,
   });
@@ -96,7 +97,7 @@ test('a demo node exits if its parent process disconnects while the node is star
 });
 
 function runDemo(): Run {
-  return new Run(['dist/cli/main.js', 'demo'], { TMPDIR: directory });
+  return new Run(['dist/cli/main.js', 'demo'], { NODE_ENV: undefined, TMPDIR: directory });
 }
 
 function pidsOf({ output }: Run): number[] {

@@ -2,14 +2,16 @@
 // compat/frameworks runs the real Next.js, and each version of NestJS, as a worker.
 
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
+import { tmpdir } from 'node:os';
 import { join, sep } from 'node:path';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { DOCUMENTS, fragmentOf, ROOT, readDocument, recipesOf } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { PRIMARY, stopWorker } from '../../support/cluster-worker.js';
+import { exampleEnv } from '../../support/runs.js';
 import { START, type Started } from '../slow-jobs/servers.js';
 
 interface Service {
@@ -105,10 +107,13 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([...servers.values()].map((server) => server?.end())));
 
+const stores = mkdtempSync(join(tmpdir(), 'raftbeat-'));
+afterAll(() => rmSync(stores, { recursive: true, force: true }));
+
 const lacksServer = ({ needs }: Service) => needs !== undefined && servers.get(needs) === null;
 
 /** Starts `service` as the only instance, and waits for its job. */
-async function startWorker(workspace: Workspace, { code, ready, needs }: Service) {
+async function startWorker(workspace: Workspace, { path, code, ready, needs }: Service) {
   const tsconfigRaw = { compilerOptions: { experimentalDecorators: true } };
   const source = workspace.withFreePorts(code).replaceAll('billing', crypto.randomUUID());
   workspace.write('main.mjs', transformSync(source, { loader: 'ts', tsconfigRaw }).code);
@@ -117,9 +122,12 @@ async function startWorker(workspace: Workspace, { code, ready, needs }: Service
   const run = workspace.run([PRIMARY, 'main.mjs', port!], {
     ...(needs && servers.get(needs)?.env),
     NODE_ENV: 'development',
+    ...(path.startsWith('examples/') && exampleEnv(path.replace('examples/', ''))),
     PORT: port,
     RAFTBEAT_ADDRESS: address,
+    RAFTBEAT_DATA_DIR: mkdtempSync(join(stores, 'data-')),
     RAFTBEAT_MEMBERS: address,
+    RAFTBEAT_SECRET: 'x'.repeat(16),
     RAFTBEAT_UI_TOKEN: 'x'.repeat(16),
   });
   await run.says(ready);

@@ -14,7 +14,7 @@ async function deploy(program: string) {
   const workspace = await Workspace.create();
   workspace.write('main.mjs', transformSync(program, { loader: 'ts' }).code);
   return {
-    start: (): Run => workspace.run(['main.mjs'], { DATABASE_URL: postgres.url }),
+    start: (): Run => workspace.run(['main.mjs'], { NODE_ENV: undefined, DATABASE_URL: postgres.url }),
     [Symbol.asyncDispose]: () => workspace[Symbol.asyncDispose]().finally(() => postgres.end()),
   };
 }

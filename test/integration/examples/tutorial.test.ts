@@ -8,6 +8,7 @@ import { Workspace } from '../../docs/workspace.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 
 const FILES = ['jobs.mjs', 'main.mjs', 'jobs.test.mjs'];
+const ENV = { NODE_ENV: undefined };
 const { text } = readDocument('src/docs/tutorial.md');
 const read = (name: string) => readFileSync(join(ROOT, 'examples/postgres', name), 'utf8');
 
@@ -37,7 +38,7 @@ test.skipIf(!(await hasPostgres()))(
     const token = 'x'.repeat(16);
     workspace.write('.env', `DATABASE_URL=${postgres.url}\nRAFTBEAT_UI_TOKEN=${token}\n`);
     const start = (port: string) =>
-      workspace.run(['--env-file=.env', 'main.mjs', workspace.withFreePorts(port)]);
+      workspace.run(['--env-file=.env', 'main.mjs', workspace.withFreePorts(port)], ENV);
     const first = start('7001');
     await first.says(/polling with token/);
     const second = start('7002');
@@ -67,7 +68,7 @@ test.skipIf(!(await hasPostgres()))("the tutorial's service frees its port durin
   workspace.write('jobs.mjs', read('jobs.mjs').replace('0 3 * * *', '* * * * * *'));
   workspace.write('.env', `DATABASE_URL=${postgres.url}\nRAFTBEAT_UI_TOKEN=${'x'.repeat(16)}\n`);
   const port = workspace.withFreePorts('7001');
-  const run = workspace.run(['--env-file=.env', 'main.mjs', port]);
+  const run = workspace.run(['--env-file=.env', 'main.mjs', port], ENV);
   await run.says(/sending the report/);
   run.signal('SIGTERM');
   await run.says(/no longer the leader/);

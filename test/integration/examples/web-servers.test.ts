@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { readDocument } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { freeAddresses } from '../../support/ports.js';
-import { until } from '../../support/runs.js';
+import { exampleEnv, until } from '../../support/runs.js';
 import { type Instance, instanceThatPrints, startInstances } from './instances.js';
 
 /** Waits until all instances agree on which of them is the leader. */
@@ -60,7 +60,7 @@ test.each(['express.ts', 'fastify.ts'])(
     const instances = members.map((ip, at) => {
       const url = `http://${addresses[at]}`;
       const env = { PORT: new URL(url).port, RAFTBEAT_MEMBERS: members.join(), RAFTBEAT_ADDRESS: ip };
-      return { ip, url, run: workspace.run([main], env) };
+      return { ip, url, run: workspace.run([main], { ...exampleEnv(example), ...env }) };
     });
     const { run } = await agreedLeader(instances);
     workspace.write('database', 'down');

@@ -96,7 +96,7 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus'))).each(KINDS)(
     });
 
     test('report only the absence of a peer while stop() waits for a leased run', async () => {
-      const options = { cron: '15 * * * *', runLeaseMs: 60_000 };
+      const options = { cron: '15 * * * *' };
       const cluster = new Scraped(kind, options, (_, instance) => instance.work(300_000));
       await cluster.run(120);
       await cluster.replace(leaderOf(cluster), 'stop');
@@ -104,9 +104,7 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus'))).each(KINDS)(
     });
 
     test('report a process that stays up after stop() has resolved', async () => {
-      const cluster = new Scraped(kind, { cron: '15 * * * *', runLeaseMs: 60_000 }, (_, instance) =>
-        instance.work(60_000),
-      );
+      const cluster = new Scraped(kind, { cron: '15 * * * *' }, (_, instance) => instance.work(60_000));
       await cluster.run(120);
       void leaderOf(cluster).process.stop();
       await cluster.run(180);

@@ -63,7 +63,7 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))('the alert rules
     const service = new Service();
     service.schedule('report', ({ attempt }) => attempt === 1 && fail());
     await service.run(2);
-    void service.raft.whileLeader(vi.fn().mockImplementationOnce(fail), { retry: true });
+    void service.raft.whileLeader(vi.fn().mockImplementationOnce(fail));
     await service.run(200);
     expect(service.raft.metrics().errors.JOB_FAILED).toBeGreaterThan(7);
     await service.expectAlerts([]);
@@ -128,14 +128,14 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))('the alert rules
 
   test('report a poller whose retries keep failing', async () => {
     const service = new Service();
-    void service.raft.whileLeader(fail, { retry: true });
+    void service.raft.whileLeader(fail);
     await service.run(20);
     await service.expectAlerts(['alertname="JobKeepsFailing"'], '1m');
   });
 
   test.each([6, 60])('report a poller that always fails after %i minutes', async (minutes) => {
     const service = new Service();
-    void service.raft.whileLeader(() => service.sleep(minutes * 60_000).then(fail), { retry: true });
+    void service.raft.whileLeader(() => service.sleep(minutes * 60_000).then(fail));
     await service.run(minutes + 185);
     await service.expectAlerts(['alertname="JobFailsOften"'], '1m');
   });
@@ -143,7 +143,7 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))('the alert rules
   test('do not report a poller again an hour after it has recovered', async () => {
     const service = new Service();
     let isBroken = true;
-    void service.raft.whileLeader(() => isBroken && fail(), { retry: true });
+    void service.raft.whileLeader(() => isBroken && fail());
     await service.run(120);
     isBroken = false;
     await service.run(80);
@@ -160,7 +160,7 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))('the alert rules
 
   test('report a failed job beside a lost run', async () => {
     const service = new Service();
-    void service.raft.whileLeader(fail).catch(ignore);
+    void service.raft.whileLeader(fail, { retry: false }).catch(ignore);
     await service.run(1);
     service.schedule('report', fail);
     await service.run(4);

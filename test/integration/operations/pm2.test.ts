@@ -1,7 +1,8 @@
 import { execFile } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
@@ -17,19 +18,26 @@ const CONFIG = join(ROOT, 'examples/deployment/ecosystem.config.cjs');
 const CACHE_DIR = join(ROOT, 'node_modules/.cache/raftbeat');
 const run = promisify(execFile);
 
-/** Creates a folder for a service, with a pm2 daemon of its own. */
-function newSite() {
+/** Creates a folder for a service, with a pm2 daemon of its own. The example's absolute paths move into it. */
+async function newSite(workers: number) {
   mkdirSync(CACHE_DIR, { recursive: true });
   const folder = mkdtempSync(join(CACHE_DIR, 'pm2-site-'));
   const pm2 = (...args: readonly string[]) =>
     run(process.execPath, [PM2, ...args], { cwd: folder, env: pm2Env(join(folder, 'home')) });
-  return { folder, pm2 };
+  const [app] = createRequire(import.meta.url)(CONFIG).apps;
+  const env = { ...app.env, RAFTBEAT_MEMBERS: (await freeAddresses(workers)).join() };
+  for (const name of ['RAFTBEAT_SECRET_FILE', 'RAFTBEAT_DATA_DIR']) {
+    env[name] = join(folder, env[name]);
+    mkdirSync(dirname(env[name]), { recursive: true });
+  }
+  writeFileSync(env.RAFTBEAT_SECRET_FILE, `${randomUUID()}\n`);
+  return { folder, pm2, app: { ...app, script: 'service.mjs', instances: workers, env } };
 }
 
 test.skipIf(!(await hasPm2()))(
   'pm2 reloads a cluster-mode service without crashes or overlapping jobs',
   async () => {
-    const { folder, pm2 } = newSite();
+    const { folder, pm2, app } = await newSite(3);
     const events = (...names: string[]) =>
       readFileSync(join(folder, 'events'), 'utf8')
         .split('\n')
@@ -50,12 +58,7 @@ test.skipIf(!(await hasPm2()))(
         fileURLToPath(new URL('pm2-worker.ts', import.meta.url)),
         join(folder, 'service.mjs'),
       );
-      const [app] = createRequire(import.meta.url)(CONFIG).apps;
-      const env = { ...app.env, RAFTBEAT_MEMBERS: (await freeAddresses(3)).join() };
-      writeFileSync(
-        join(folder, 'apps.json'),
-        JSON.stringify({ apps: [{ ...app, script: 'service.mjs', env }] }),
-      );
+      writeFileSync(join(folder, 'apps.json'), JSON.stringify({ apps: [app] }));
       await pm2('start', 'apps.json');
       await expect.poll(isLeading).toBe(true);
       for (const [at, flags] of [['--parallel', '1'], []].entries()) {
@@ -79,19 +82,17 @@ test.skipIf(!(await hasPm2()))(
 );
 
 test.skipIf(!(await hasPm2()))('pm2 restarts a cluster-mode worker whose start has failed', async () => {
-  const { folder, pm2 } = newSite();
+  const { folder, pm2, app } = await newSite(1);
   try {
     await buildProgram(join(ROOT, 'examples/deployment/service.ts'), join(folder, 'service.mjs'));
-    const [app] = createRequire(import.meta.url)(CONFIG).apps;
-    const env = { ...app.env, RAFTBEAT_MEMBERS: (await freeAddresses(1)).join() };
-    const apps = [{ ...app, script: 'service.mjs', instances: 1, env, log_file: 'log', merge_logs: true }];
+    const apps = [{ ...app, log_file: 'log', merge_logs: true }];
     const log = () => readFileSync(join(folder, 'log'), 'utf8');
     writeFileSync(join(folder, 'apps.json'), JSON.stringify({ apps }));
     // A file in place of the data directory makes the start fail.
-    writeFileSync(join(folder, 'data'), '');
+    writeFileSync(app.env.RAFTBEAT_DATA_DIR, '');
     await pm2('start', 'apps.json');
     await expect.poll(log).toContain('RaftError');
-    rmSync(join(folder, 'data'));
+    rmSync(app.env.RAFTBEAT_DATA_DIR);
     await expect.poll(log).toContain('running the job');
   } finally {
     await pm2('kill');

@@ -130,6 +130,7 @@ export class Site implements AsyncDisposable {
     const machine = join(this.#directory, name);
     const env = {
       ...process.env,
+      NODE_ENV: undefined, // as under systemd
       PATH: `${join(this.#directory, 'bin')}:${process.env['PATH']}`,
       HOSTNAME: name,
       MACHINE: machine,

@@ -1,8 +1,8 @@
 // raftbeat reads the private `_events` of eventemitter3. This program checks that access against the newest
 // eventemitter3 release that npm installs.
-import { RaftNode } from 'raftbeat';
+import { MemoryStore, RaftNode } from 'raftbeat';
 
-const raft = new RaftNode({ ip: 'alone', members: ['alone'] });
+const raft = new RaftNode({ ip: 'alone', members: ['alone'], store: new MemoryStore() });
 const calls = [];
 raft.on('warning', () => calls.push('on'));
 raft.once('warning', () => calls.push('once'));

@@ -50,9 +50,10 @@ const compiler = join(typescript === undefined ? ROOT : folder, 'node_modules/ty
 let failures = 0;
 
 /** Runs a command in the consumer project and returns its output. Throws if it fails. */
-function run(command: string, args: readonly string[]): string {
+function run(command: string, args: readonly string[], NODE_ENV?: string): string {
   const { status, stdout, stderr, error } = spawnSync(command, args, {
     cwd: folder,
+    env: { ...process.env, NODE_ENV },
     encoding: 'utf8',
     timeout: TIMEOUT_MS,
   });
@@ -166,7 +167,7 @@ async function checkReadme(): Promise<void> {
     writeFileSync(join(folder, `${name}.${language}`), code);
     const compileAndRun = (): string => {
       if (language === 'ts') run(node, [...tsc, '--types', 'node', `${name}.ts`]);
-      return String(/lead/.test(run(node, [`${name}.js`])));
+      return String(/lead/.test(run(node, [`${name}.js`], 'development')));
     };
     await check(`the program ${name} names a leader`, compileAndRun, 'true');
   }

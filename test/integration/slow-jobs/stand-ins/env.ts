@@ -10,7 +10,7 @@ export function fromEnv(options: Parameters<typeof real.fromEnv>[0]) {
   const pool = new pg.Pool({ connectionString: process.env['DATABASE_URL'], allowExitOnIdle: true });
   void schedule(
     raft,
-    { name: 'report', cron: CRON, record: inPostgres(pool, 'billing'), runLeaseMs: 60_000 },
+    { name: 'report', cron: CRON, record: inPostgres(pool, 'billing', { schema: 'public' }) },
     slowJob,
   );
   return raft;

@@ -47,8 +47,9 @@ function useFactory({ pool }: Db): RaftbeatOptions {
   if (process.argv[2] === 'fromEnv')
     return { elector: (shared) => fromEnv({ ...shared, ...TIMING, registry: true }) };
   return {
-    elector: (shared) => new Replica({ ...shared, ...TIMING, record: inPostgres(pool, 'billing') }),
-    schedules: { record: inPostgres(pool, 'billing-schedules') },
+    elector: (shared) =>
+      new Replica({ ...shared, ...TIMING, record: inPostgres(pool, 'billing', { schema: 'public' }) }),
+    schedules: { record: inPostgres(pool, 'billing-schedules', { schema: 'public' }) },
   };
 }
 
