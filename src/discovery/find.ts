@@ -128,8 +128,8 @@ export function bySrv(name: string, { resolver }: DnsOptions = {}): Find {
  */
 export function byFile(path: string): Find {
   const find = async (): Promise<readonly FoundPeer[]> => {
-    // Some Windows editors add a byte order mark.
-    const text = (await readFile(path, 'utf8')).replace(/^\uFEFF/, '');
+    // `TextDecoder` drops the byte order mark that some Windows editors add.
+    const text = new TextDecoder().decode(await readFile(path));
     const list = parse(path, text);
     if (!Array.isArray(list)) throw new RaftError('BAD_OPTION', `${path}:1: expected a JSON array of peers`);
     return list.map((found, index) => {

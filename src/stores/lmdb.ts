@@ -22,7 +22,6 @@ import { checkChanges, type OwnChanges } from '../runtime/store/registry-state.j
 import type { RaftStore, Stored } from '../runtime/store/store.js';
 import { checkFormat, corrupt, earlierWriteFailed, readFileOrNull, rm, syncDirectory } from './file/files.js';
 import { LockedPath } from './locked-path.js';
-import { parseStored } from './parse-stored.js';
 import { checkOwner, isStoredState, stateOf } from './stored-state.js';
 
 const FORMAT = 1;
@@ -233,7 +232,7 @@ async function readData(
   const map = new Map<string, StoredDatum>();
   let count = 0;
   for (const { value } of datums.getRange()) {
-    const datum = parseStored(value) as StoredDatum;
+    const datum = JSON.parse(value) as StoredDatum;
     map.set(datum.key, datum);
     if (++count % YIELD_EVERY_DATUMS === 0) await yieldToEventLoop();
   }

@@ -13,10 +13,7 @@ export interface LockOwner {
   readonly boot: string | null;
   readonly namespace: string | null;
   readonly token: string;
-  /**
-   * How often the owner updates the lock file's modification time, in ms. Null if the owner runs an older
-   * raftbeat version, which never updates it.
-   */
+  /** How often the owner updates the lock file's modification time, in ms. Null if it never does. */
   readonly beatMs: number | null;
 }
 
@@ -63,8 +60,7 @@ export async function isRunning(owner: LockOwner, self: LockOwner): Promise<bool
   if (stat !== null && owner.start !== null) return owner.start === stat.start;
   if (await isOwnerListening(owner.token)) return true;
   // The pid may have been reused, for example after a reboot on macOS or Windows. Rely on the pid alone only
-  // if the owner runs an older raftbeat version. Those versions never touch the lock file, so there is no
-  // other evidence.
+  // if the owner never touches the lock file, because there is then no other evidence.
   return owner.beatMs === null ? true : null;
 }
 

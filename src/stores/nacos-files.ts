@@ -63,7 +63,7 @@ export class NacosDatumFiles implements NacosDatumStore {
   async #read(file: string): Promise<NacosDatum> {
     const path = join(this.path, file);
     const raw = parse(await readFile(path, 'utf8'));
-    // Version 0.1.0 wrote no format number.
+    // A file without a format number has format 1.
     checkFormat(path, raw?.format ?? FORMAT, FORMAT);
     const datum = toDatum(raw);
     if (datum !== null && this.#pathOf(datum.key) === path) return datum;

@@ -1,3 +1,4 @@
+import { byteLength } from '../../wire/byte-length.js';
 import type { BeatsReply } from '../../wire/replies.js';
 
 /** The room for a transport's own fields around a reply. */
@@ -11,6 +12,6 @@ const ENVELOPE_BYTES = 256;
  */
 export function fitReply(reply: BeatsReply, maxRequestBytes: number | undefined): BeatsReply {
   if (maxRequestBytes === undefined || reply.refused.length === 0) return reply;
-  const bytes = new TextEncoder().encode(JSON.stringify(reply)).length;
+  const bytes = byteLength(JSON.stringify(reply));
   return bytes + ENVELOPE_BYTES <= maxRequestBytes ? reply : { ...reply, version: 0, refused: [] };
 }

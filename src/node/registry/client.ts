@@ -6,6 +6,7 @@ import type { MemberChange } from '../../core/registry/members.js';
 import type { WriteReply } from '../../core/registry/messages.js';
 import type { Revision } from '../../core/revision.js';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
+import { byteLength } from '../../wire/byte-length.js';
 import { decodeReadReply, isUserKey, MAX_KEY_LENGTH, USER_KEY } from '../../wire/data.js';
 import { decodePeerReply } from '../../wire/decode.js';
 import { MESSAGE_FRAME_BYTES } from '../../wire/limits.js';
@@ -172,7 +173,7 @@ export class RegistryClient {
     const most = maxRequestBytes - frameBytes;
     // A character takes at most six bytes, as an escape, so most values need no encoding.
     if (6 * (text.length + 1) <= most) return;
-    const bytes = new TextEncoder().encode(JSON.stringify(text)).length;
+    const bytes = byteLength(JSON.stringify(text));
     if (bytes <= most) return;
     throw tooLarge(`${subject} ${bytes} bytes, which exceeds the transport's limit of ${most}`);
   }

@@ -1,5 +1,6 @@
 import type { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
+import { byteLength } from '../../wire/byte-length.js';
 import { MESSAGE_FRAME_BYTES } from '../../wire/limits.js';
 import type { Clock } from '../clock.js';
 
@@ -89,7 +90,7 @@ function keyOf(ip: string, { type }: RaftRequest): string {
 }
 
 function bytesOf(request: RaftRequest): number {
-  return new TextEncoder().encode(JSON.stringify(request)).length;
+  return byteLength(JSON.stringify(request));
 }
 
 function describe(ip: string, bytes: number, { message }: RaftError): string {

@@ -25,8 +25,8 @@ import {
 import { removeUnused } from './generations.js';
 
 /**
- * The format numbers of the state file. Format 2 means that the store also has registry data files. Older
- * raftbeat versions would ignore the data files, so the higher format number makes them reject the store.
+ * The format numbers of the state file. Format 2 means that the store also has registry data files, so a
+ * reader that knows only format 1 rejects the store instead of ignoring its data.
  */
 const FORMATS = { withoutData: 1, withData: 2 };
 const LAYOUT = /^\{"checksum":"([0-9a-f]{64})","content":(\{.*\})\}\n$/s;

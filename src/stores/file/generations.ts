@@ -115,8 +115,8 @@ export async function readData(path: string, ip: string): Promise<ReadData> {
 }
 
 /**
- * Releases up to 0.3.0 kept a separate history for each spelling of a store's name. A log that looks obsolete
- * can therefore hold the latest writes, and must not be deleted.
+ * A store can have a separate history for each spelling of its name. A log that looks obsolete can then hold
+ * the latest writes, and must not be deleted.
  */
 async function checkNotSplit(path: string, files: readonly DataFile[], first: number): Promise<void> {
   const logs = files.filter(({ kind }) => kind === 'tail').sort((a, b) => b.generation - a.generation);

@@ -1,6 +1,5 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import { parseStored } from '../parse-stored.js';
 import { checkOwner } from '../stored-state.js';
 import { checkFormat, corrupt, readFileOrNull } from './files.js';
 
@@ -114,7 +113,7 @@ export class LineReader {
     const json = jsonOf(line, id);
     if (json === null) throw this.corrupt(`line ${id.sequence} is damaged or missing`);
     this.position = end + 1;
-    return parseStored(json.toString());
+    return JSON.parse(json.toString());
   }
 
   /**
