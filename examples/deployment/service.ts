@@ -1,8 +1,8 @@
 /**
  * The program that the Kubernetes StatefulSet, Compose and pm2 files in this folder run. Those files
- * configure the program with `RAFTBEAT_` variables. To run it as a single process:
+ * configure the program with `RAFTBEAT_` variables. To try it as a single process:
  *
- *     RAFTBEAT_MEMBERS=local RAFTBEAT_DATA_DIR="$PWD/.raftbeat" node --import tsx examples/deployment/service.ts
+ *     RAFTBEAT_MEMBERS=local RAFTBEAT_DATA_DIR=$(mktemp -d) node --import tsx examples/deployment/service.ts
  */
 import { fromEnv } from 'raftbeat/env';
 

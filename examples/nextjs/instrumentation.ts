@@ -3,11 +3,11 @@
  * project, under `src/` if it has one. Then build it, and start it once for each address:
  *
  *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
- *     export RAFTBEAT_SECRET=the-same-on-all-three RAFTBEAT_DATA_DIR="$PWD/.raftbeat"
- *     RAFTBEAT_ADDRESS=127.0.0.1:7001 PORT=3001 node_modules/.bin/next start
+ *     export RAFTBEAT_SECRET=$(openssl rand -hex 32) RAFTBEAT_DATA_DIR=$(mktemp -d)
+ *     for n in 1 2 3; do RAFTBEAT_ADDRESS=127.0.0.1:700$n PORT=300$n node_modules/.bin/next start & done
  *
- * `next start` counts as production, so a real deployment needs a random secret, and a directory outside the
- * release. `curl 127.0.0.1:3001/api/leader` shows the leader. Do not set `NEXT_MANUAL_SIG_HANDLE`.
+ * `next start` sets `NODE_ENV=production`, so it needs all of these variables. In a deployment, name a directory
+ * that outlives the release. `curl 127.0.0.1:3001/api/leader` shows the leader. Do not set `NEXT_MANUAL_SIG_HANDLE`.
  */
 export async function register(): Promise<void> {
   // Next.js removes this branch from the Edge bundle, so that bundle does not include raftbeat.

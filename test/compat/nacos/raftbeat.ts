@@ -22,7 +22,7 @@ const raft = new RaftNode({
   leaderTimeoutMs: 1_500,
   randomMs: 500,
   heartbeatMs: 500,
-  transport: new NacosTransport(),
+  transport: new NacosTransport({ unauthenticated: true }),
   store: new FileStore(join(folder, 'state')),
   nacosDatums: new NacosDatumFiles(join(folder, 'datums')),
 });

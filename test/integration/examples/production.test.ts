@@ -70,8 +70,8 @@ function witnessUnit(): Process[] {
 }
 
 function singleProcess(): Process[] {
-  const header = read('service.ts').replace('$PWD', '/srv/billing');
-  const variables = [...header.matchAll(/(RAFTBEAT_\w+)="?([^"\s]+)/g)];
+  const header = read('service.ts').replace('$(mktemp -d)', '/tmp/data');
+  const variables = [...header.matchAll(/(RAFTBEAT_\w+)=(\S+)/g)];
   return [{ env: Object.fromEntries(variables.map(([, name, value]) => [name, value])) }];
 }
 

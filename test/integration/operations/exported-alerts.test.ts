@@ -69,6 +69,23 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))('the alert rules
     await service.expectAlerts([]);
   });
 
+  test.each([
+    ['stay silent if the last attempt succeeds', 2, []],
+    ['name a schedule only after its last attempt', 3, ['alertname="ScheduleLostRun",schedule="report"']],
+  ])('%s, ten minutes after the second', async (_, failures, alerts) => {
+    const service = new Service();
+    let attempts = 0;
+    const options = { name: 'report', cron: '@hourly', record: service.record };
+    void schedule(service.raft, options, () => ++attempts <= failures && fail());
+    while (attempts === 0) await service.run(1);
+    await service.run(8);
+    expect(attempts).toBe(2);
+    await service.expectAlerts([]);
+    await service.run(20);
+    expect(attempts).toBe(3);
+    await service.expectAlerts(alerts);
+  });
+
   test('name the schedule that lost a run, until it succeeds', async () => {
     const service = new Service();
     let isBroken = true;

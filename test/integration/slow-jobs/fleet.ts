@@ -32,7 +32,13 @@ export class Fleet {
     install(workspace, program);
     const fleet = new Fleet(workspace);
     const members = await freeAddresses(/\b(startJobs|Replica)\(/.test(program.code) ? 2 : 3);
-    const shared = { ...env, PORT: '0', RAFTBEAT_MEMBERS: members.join(), RAFTBEAT_UI_TOKEN: 'x'.repeat(16) };
+    const shared = {
+      ...env,
+      NODE_ENV: 'development',
+      PORT: '0',
+      RAFTBEAT_MEMBERS: members.join(),
+      RAFTBEAT_UI_TOKEN: 'x'.repeat(16),
+    };
     await Promise.all(members.map((ip) => fleet.#launch({ ...shared, RAFTBEAT_ADDRESS: ip })));
     return fleet;
   }

@@ -13,13 +13,15 @@ export interface Program {
   readonly needs: readonly ServerName[];
   /** Whether a run finishes where it started. Otherwise a change of leader interrupts it. */
   readonly isLeased: boolean;
+  /** Whether a shutdown waits for a slow run. Without a run lease, that takes a long `handoverMs`. */
+  readonly survivesDeploy: boolean;
   /** Whether an interrupted run starts again. Otherwise it is lost, and the schedule goes on with a later run. */
   readonly isRetried: boolean;
 }
 
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
-const leased = (...needs: ServerName[]) => ({ needs, isLeased: true, isRetried: true });
-const IN_REGISTRY = { needs: [], isLeased: false, isRetried: true };
+const leased = (...needs: ServerName[]) => ({ needs, isLeased: true, survivesDeploy: true, isRetried: true });
+const IN_REGISTRY = { needs: [], isLeased: false, survivesDeploy: false, isRetried: true };
 
 const firstOf = (path: string) => ({ name: path, code: recipesOf(path)('schedule(').code });
 const example = (path: string) => ({ name: `examples/${path}`, code: read(`examples/${path}`) });
@@ -80,7 +82,7 @@ export const PROGRAMS: readonly Program[] = [
     ...withAddedSchedule('nextjs/raft.ts', "process.on('SIGTERM', () => process.exit()); await startRaft();"),
     ...leased('postgres'),
   },
-  { ...example('nestjs/main.ts'), ...IN_REGISTRY, isRetried: false },
+  { ...example('nestjs/main.ts'), ...IN_REGISTRY, survivesDeploy: true, isRetried: false },
   { ...example('node-cron.ts'), ...IN_REGISTRY },
   {
     name: 'src/docs/scheduling.md on nodes',

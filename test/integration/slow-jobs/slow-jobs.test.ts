@@ -11,7 +11,7 @@ import { START, type Started } from './servers.js';
 
 /** Without a run lease, a new leader would have retried the run within this time. */
 const RETRY_MS = 3_000;
-/** Longer than `handoverMs`, and than the 10 s for which Fastify waits for a hook. */
+/** Longer than the default `handoverMs`, and than the 10 s for which Fastify waits for a hook. */
 const SHUTDOWN_MS = 12_000;
 const RUN_LEASE_MS = 60_000;
 
@@ -69,10 +69,10 @@ async function pause(scenario: Scenario): Promise<void> {
 }
 
 async function deploy(scenario: Scenario): Promise<void> {
-  const { fleet, expect, isLeased } = scenario;
+  const { fleet, expect, survivesDeploy } = scenario;
   const fault = await disturb(fleet, 'SIGTERM');
-  await (isLeased ? sleep(SHUTDOWN_MS) : fault.instance.ends());
-  await (isLeased ? expectToFinishInPlace : expectTakeover)(scenario, fault);
+  await (survivesDeploy ? sleep(SHUTDOWN_MS) : fault.instance.ends());
+  await (survivesDeploy ? expectToFinishInPlace : expectTakeover)(scenario, fault);
   // `stopOnSignals` raises the signal again after the shutdown, so the exit code may be null.
   expect([0, null], fleet.output).toContain(await fault.instance.ends());
   await fleet.replace(fault.instance);

@@ -17,7 +17,7 @@ const ips = members.map(ipOf);
 const transport = transportOf(name, {
   address: addressOf,
   listen: false,
-  ...(secret === null ? {} : { secret }),
+  ...(secret === null ? { unauthenticated: true } : { secret }),
 });
 
 let rejections = 0;

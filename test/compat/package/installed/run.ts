@@ -22,7 +22,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { type BuildOptions, build } from 'esbuild';
 import { build as rolldown } from 'rolldown';
-import { readDocument } from '../../../docs/documents.js';
+import { environmentOf, readDocument } from '../../../docs/documents.js';
 import { freeAddresses } from '../../../support/ports.js';
 import { tarball } from '../../../support/tarball.js';
 
@@ -50,10 +50,10 @@ const compiler = join(typescript === undefined ? ROOT : folder, 'node_modules/ty
 let failures = 0;
 
 /** Runs a command in the consumer project and returns its output. Throws if it fails. */
-function run(command: string, args: readonly string[], NODE_ENV?: string): string {
+function run(command: string, args: readonly string[], env: NodeJS.ProcessEnv = {}): string {
   const { status, stdout, stderr, error } = spawnSync(command, args, {
     cwd: folder,
-    env: { ...process.env, NODE_ENV },
+    env: { ...process.env, NODE_ENV: undefined, ...env },
     encoding: 'utf8',
     timeout: TIMEOUT_MS,
   });
@@ -162,12 +162,13 @@ async function checkTypes(): Promise<void> {
 /** Runs the README's programs that end by themselves. Those in TypeScript are first compiled in strict mode. */
 async function checkReadme(): Promise<void> {
   const tsc = [join(compiler, 'bin/tsc'), '--strict', '--target', 'es2022', '--module', 'NodeNext'];
-  for (const { name, code, language, kind } of readDocument('README.md').snippets) {
+  for (const snippet of readDocument('README.md').snippets) {
+    const { name, code, language, kind } = snippet;
     if (kind !== 'script') continue;
     writeFileSync(join(folder, `${name}.${language}`), code);
     const compileAndRun = (): string => {
       if (language === 'ts') run(node, [...tsc, '--types', 'node', `${name}.ts`]);
-      return String(/lead/.test(run(node, [`${name}.js`], 'development')));
+      return String(/lead/.test(run(node, [`${name}.js`], environmentOf(snippet))));
     };
     await check(`the program ${name} names a leader`, compileAndRun, 'true');
   }
