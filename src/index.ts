@@ -45,16 +45,12 @@ export type { RaftWarning } from './runtime/health/warnings.js';
 export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-runner.js';
 export { outsideJob } from './runtime/jobs/running-jobs.js';
 export type { PresetName, RuntimeOptions } from './runtime/options/options.js';
-export type { StopArgument, StopOptions } from './runtime/options/stop-options.js';
+export type { StopOptions } from './runtime/options/stop-options.js';
 export type {
-  AnyKind,
   LogFields,
   Logger,
   LoggerOption,
-  LooseMessageLogger,
   MessageLogger,
-  OverloadedLogger,
-  WithAnyLogger,
 } from './runtime/reporting/logger.js';
 export { MemoryStore } from './runtime/store/memory-store.js';
 export { MemoryNetwork, MemoryTransport } from './transports/memory.js';

@@ -4,7 +4,7 @@ import { RaftNode, type RaftNodeEvents } from '../node/node.js';
 import { type Clock, systemClock } from '../runtime/clock.js';
 import { notRunning } from '../runtime/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
-import type { StopArgument } from '../runtime/options/stop-options.js';
+import type { StopOptions } from '../runtime/options/stop-options.js';
 import { maskAssignment, maskError } from './merged-variables.js';
 import type { Settings } from './settings.js';
 import type { Wait } from './wait.js';
@@ -53,7 +53,7 @@ export class EnvNode extends RaftNode {
     throw notRunning('node');
   }
 
-  override stop(options: StopArgument = null): Promise<void> {
+  override stop(options?: StopOptions): Promise<void> {
     this.#stops++;
     return super.stop(options);
   }

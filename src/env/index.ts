@@ -2,7 +2,6 @@
 
 import { RaftError } from '../core/errors.js';
 import type { RaftNode } from '../node/node.js';
-import type { Logger } from '../runtime/reporting/logger.js';
 import { SECRET_WARNINGS } from '../transports/broker/secret-warnings.js';
 import { EnvNode } from './env-node.js';
 import { maskError, mergedVariableWarnings } from './merged-variables.js';
@@ -45,20 +44,6 @@ export type { EnvOptions } from './options.js';
  * await raft.whileLeader(() => console.log('this node is the leader'), { retry: true });
  * ```
  */
-export function fromEnv(options: Omit<EnvOptions, 'logger'> & { readonly logger: Logger }): RaftNode;
-/**
- * Creates a node from environment variables, with any kind of logger or none.
- *
- * @example
- * ```ts
- * import { fromEnv } from 'raftbeat/env';
- *
- * const raft = fromEnv(); // a single node, until you set RAFTBEAT_MEMBERS
- * await raft.start();
- * await raft.whileLeader(() => console.log('this node is the leader'), { retry: true });
- * ```
- */
-export function fromEnv(options?: EnvOptions): RaftNode;
 export function fromEnv(options: EnvOptions = {}): RaftNode {
   checkEnvOptions(options);
   const { env } = process;

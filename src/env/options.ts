@@ -1,10 +1,9 @@
 import { checkOption, RaftError } from '../core/errors.js';
 import type { RaftNodeOptions } from '../node/options.js';
-import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import type { HttpTransportOptions } from '../transports/http/options.js';
 
 /** Options for `fromEnv`. They override the environment. */
-export interface EnvOptions extends WithAnyLogger<Partial<RaftNodeOptions>> {
+export interface EnvOptions extends Partial<RaftNodeOptions> {
   /**
    * Options for the HTTP transport that `fromEnv` creates, such as `address`, `server` and `tls`. Omit
    * `secret`: it overrides the environment, so a rotation through `RAFTBEAT_SECRETS` would have no effect. If

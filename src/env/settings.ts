@@ -7,7 +7,6 @@ import { type Member, Membership } from '../core/membership.js';
 import { nodeIdKey } from '../core/node-id.js';
 import type { RaftNodeOptions } from '../node/options.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
-import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import { FileStore } from '../stores/file/file.js';
 import { findOwnAddress, memberWithoutScheme, withoutScheme } from './address.js';
 import { dataDirectoryWarnings, defaultDirectoryWarning, memberListWarnings } from './mistakes.js';
@@ -19,7 +18,7 @@ import { readVariable } from './variables.js';
 type Members = readonly (string | Member)[];
 
 export interface Settings {
-  readonly options: WithAnyLogger<RaftNodeOptions>;
+  readonly options: RaftNodeOptions;
   readonly warnings: readonly RaftWarning[];
   /** The warning to emit if the store turns out to be empty. */
   readonly emptyStoreWarning: RaftWarning | null;
@@ -55,7 +54,7 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
   const directory = chosenDirectory ?? DEFAULT_DIRECTORY;
   const hasTimeout = given.leaderTimeoutMs !== undefined || given.preset !== undefined;
   const timeout = hasTimeout ? undefined : readVariable(env, 'RAFTBEAT_TIMEOUT_MS');
-  const options: WithAnyLogger<RaftNodeOptions> = {
+  const options: RaftNodeOptions = {
     ...given,
     ...(created && { transport: created.transport }),
     ...(timeout && { leaderTimeoutMs: parseDuration('RAFTBEAT_TIMEOUT_MS', timeout, 10) }),

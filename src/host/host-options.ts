@@ -8,11 +8,10 @@ import {
   type RuntimeOptions,
   resolveRuntimeOptions,
 } from '../runtime/options/options.js';
-import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import { type GroupStore, MemoryGroupStore } from './group-store.js';
 
 /** Options of a `RaftHost`. `ip` and `members` identify the hosts and apply to every group. */
-export interface RaftHostOptions<LoggerKind extends 'fields' = 'fields'> extends RuntimeOptions<LoggerKind> {
+export interface RaftHostOptions extends RuntimeOptions {
   /**
    * Stores the terms and votes of all groups.
    * @default a new MemoryGroupStore, which is empty after each restart
@@ -40,7 +39,7 @@ export interface ResolvedHostOptions extends Omit<ResolvedRuntimeOptions, 'membe
  *
  * @throws RaftError `BAD_OPTION` naming the option
  */
-export function resolveHostOptions(options: WithAnyLogger<RaftHostOptions>): ResolvedHostOptions {
+export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOptions {
   checkOptionNames(options, ['store', 'balance']);
   const { store = new MemoryGroupStore(), balance = true } = options;
   const preset: string | undefined = options.preset;

@@ -19,13 +19,12 @@ import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import { withSchedulesCommand } from '../runtime/operations/command.js';
 import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
 import { viewOf } from '../runtime/operations/report.js';
-import { isCrash, type StopArgument } from '../runtime/options/stop-options.js';
+import type { StopOptions } from '../runtime/options/stop-options.js';
 import { detached } from '../runtime/process/async-context.js';
 import { ExitSignals } from '../runtime/process/exit-signals.js';
 import { RejectionThrottle } from '../runtime/rejection-throttle.js';
 import { Counters } from '../runtime/reporting/counters.js';
 import { isHandled } from '../runtime/reporting/listeners.js';
-import type { AnyKind } from '../runtime/reporting/logger.js';
 import { Reporter } from '../runtime/reporting/reporter.js';
 import { stopTransport } from '../runtime/stop-transport.js';
 import { Waiters } from '../runtime/waiters.js';
@@ -116,7 +115,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   readonly #gate: DeployGate;
 
   /** @throws RaftError `BAD_OPTION` naming the invalid option */
-  constructor(options: RaftHostOptions<AnyKind>) {
+  constructor(options: RaftHostOptions) {
     super();
     this.#options = resolveHostOptions(options);
     this.#lifecycle = new Lifecycle(
@@ -218,12 +217,9 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    * @throws the first error from closing the transport or the store; an error in one does not prevent closing
    *   the other
    */
-  stop(options?: StopArgument): Promise<void>;
-  /** Shuts down gracefully. This signature applies when `stop` is passed as a callback. */
-  stop(): Promise<void>;
-  stop(options: StopArgument = null): Promise<void> {
+  stop(options?: StopOptions): Promise<void> {
     const { leasedRuns } = this.#groupHost.schedules;
-    if (isCrash(options)) {
+    if (options?.crashed === true) {
       for (const group of this.#groups.values()) group.onCrash();
       leasedRuns.onCrash();
     }

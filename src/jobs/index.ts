@@ -6,7 +6,6 @@ import type { SharedRecord } from '../replicas/record.js';
 import { Replica } from '../replicas/replica.js';
 import { SCHEDULES_RECORD } from '../replicas/schedules-record.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
-import type { AnyKind } from '../runtime/reporting/logger.js';
 import { ignoredValues } from '../schedule/option-rules.js';
 import { resolveSchedule } from '../schedule/options.js';
 import { startSchedule } from '../schedule/start.js';
@@ -57,7 +56,7 @@ export interface Jobs extends Replica {
  * });
  * ```
  */
-export async function startJobs(options: ReplicaOptions<AnyKind>): Promise<Jobs> {
+export async function startJobs(options: ReplicaOptions): Promise<Jobs> {
   const replica = new Replica({ ...options, stopOnSignals: options?.stopOnSignals ?? true });
   const lease = options.record;
   const { host, generation } = SCHEDULING.of(replica);

@@ -11,7 +11,6 @@ import {
   type RuntimeOptions,
   resolveRuntimeOptions,
 } from '../runtime/options/options.js';
-import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import { MemoryStore } from '../runtime/store/memory-store.js';
 import type { RaftStore } from '../runtime/store/store.js';
 import type { Transport } from '../runtime/transport.js';
@@ -20,7 +19,7 @@ import { messageCapacity } from '../wire/limits.js';
 import type { NacosDatumStore } from './nacos/store.js';
 
 /** Options of a `RaftNode`. Individual `Timing` options override the preset. */
-export interface RaftNodeOptions<LoggerKind extends 'fields' = 'fields'> extends RuntimeOptions<LoggerKind> {
+export interface RaftNodeOptions extends RuntimeOptions {
   /** Stores this node's term, vote and data. @default a new MemoryStore, which is empty after each restart */
   readonly store?: RaftStore;
   /**
@@ -100,7 +99,7 @@ const NODE_KEYS: readonly (keyof RaftNodeOptions)[] = [
  *
  * @throws RaftError `BAD_OPTION` naming the option
  */
-export function resolveOptions(options: WithAnyLogger<RaftNodeOptions>): ResolvedOptions {
+export function resolveOptions(options: RaftNodeOptions): ResolvedOptions {
   checkOptionNames(options, NODE_KEYS);
   const { rules = options.preset === 'nacos' ? 'nacos' : 'raftbeat' } = options;
   const { store = new MemoryStore(), nacosDatums = null } = options;

@@ -1,13 +1,12 @@
 import { hostname } from 'node:os';
 import { checkOption, RaftError, shortText } from '../core/errors.js';
 import { hasMethods, type RuntimeOptions } from '../runtime/options/options.js';
-import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import type { SharedRecord } from './record.js';
 
 /** Options of a {@link Replica}. */
-export interface ReplicaOptions<LoggerKind extends 'fields' = 'fields'>
+export interface ReplicaOptions
   extends Pick<
-    RuntimeOptions<LoggerKind>,
+    RuntimeOptions,
     'heartbeatMs' | 'clockDrift' | 'handoverMs' | 'stopOnSignals' | 'logger' | 'clock' | 'random'
   > {
   /**
@@ -73,9 +72,7 @@ const MAX_LABEL_LENGTH = 1_000;
  * Validates the options that are specific to a replica, and applies the default label.
  * @throws RaftError `BAD_OPTION`
  */
-export function resolveReplicaOptions(
-  options: WithAnyLogger<ReplicaOptions>,
-): WithAnyLogger<ReplicaOptions> & { readonly label: string } {
+export function resolveReplicaOptions(options: ReplicaOptions): ReplicaOptions & { readonly label: string } {
   if (!hasMethods(options?.record, 'read', 'swap'))
     throw new RaftError(
       'BAD_OPTION',

@@ -5,7 +5,7 @@ import { MAX_MS, resolveTiming, type Timing } from '../../core/timing.js';
 import { type Clock, systemClock } from '../clock.js';
 import type { RaftWarning } from '../health/warnings.js';
 import { ownProcess } from '../process/own-process.js';
-import type { Logger, LoggerOption, MessageLogger, WithAnyLogger } from '../reporting/logger.js';
+import type { Logger, LoggerOption, MessageLogger } from '../reporting/logger.js';
 import { inEitherOrder, withFields } from '../reporting/logger-adapters.js';
 import type { Transport } from '../transport.js';
 import { memberWarnings } from './unknown-options.js';
@@ -16,7 +16,7 @@ export const DEFAULT_HANDOVER_MS = 5_000;
 export type PresetName = 'lan' | 'service' | 'wan' | 'nacos';
 
 /** The options that nodes and hosts share. Individual `Timing` options override the preset. */
-export interface RuntimeOptions<LoggerKind extends 'fields' = 'fields'> extends Partial<Timing> {
+export interface RuntimeOptions extends Partial<Timing> {
   /**
    * The node id: `host:port`, or any other name that the transport can resolve. It must be unique and stable
    * across restarts. Case, a trailing dot and IPv6 brackets are ignored.
@@ -67,10 +67,11 @@ export interface RuntimeOptions<LoggerKind extends 'fields' = 'fields'> extends 
   readonly handoverMs?: number;
   /**
    * Receives leader changes, warnings and errors with structured fields: pino, winston or `console`. The
-   * constructors also accept the `Logger` of NestJS, which receives only messages. Events are still emitted.
+   * `Logger` of NestJS receives only messages. Any other logger gets the fields first and the message second.
+   * Events are still emitted.
    * @default none; errors and important warnings go to stderr unless they have a listener
    */
-  readonly logger?: LoggerOption<LoggerKind> | undefined;
+  readonly logger?: LoggerOption | undefined;
   /** The clock and timers, for tests on fake time. @default the system clock */
   readonly clock?: Clock;
   /** Returns a random number in [0, 1), for reproducible tests. @default Math.random */
@@ -79,6 +80,7 @@ export interface RuntimeOptions<LoggerKind extends 'fields' = 'fields'> extends 
 
 export interface ResolvedRuntimeOptions
   extends Required<Omit<RuntimeOptions, keyof Timing | 'stopOnSignals'>> {
+  readonly logger: Logger | undefined;
   /** Whether a transport was given without `members`, which is probably a mistake. */
   readonly isMemberListMissing: boolean;
   /** Problems with the options, to be emitted at startup. */
@@ -138,7 +140,7 @@ export function checkOptionNames(options: object, ownKeys: readonly string[]): v
  * @throws RaftError `BAD_OPTION` naming the option
  */
 export function resolveRuntimeOptions(
-  options: WithAnyLogger<RuntimeOptions> & { readonly preset?: PresetName },
+  options: RuntimeOptions & { readonly preset?: PresetName },
   canJoin = false,
 ): ResolvedRuntimeOptions {
   const {
@@ -177,7 +179,7 @@ export function resolveRuntimeOptions(
 }
 
 /** @throws RaftError `BAD_OPTION` */
-function resolveLogger(logger: Logger | MessageLogger | undefined): Logger | undefined {
+function resolveLogger(logger: LoggerOption | undefined): Logger | undefined {
   if (logger === undefined) return undefined;
   if (hasMethods(logger, 'info', 'warn', 'error')) return inEitherOrder(logger as Logger);
   const expected =

@@ -10,18 +10,3 @@ export interface StopOptions {
    */
   readonly crashed?: boolean | undefined;
 }
-
-/**
- * The argument of `stop()`. Anything but {@link StopOptions} is ignored, because programs pass `stop` as a
- * callback, wrap it, and override it with a parameter of their own.
- */
-export type StopArgument = StopOptions | NonNullable<unknown> | null;
-
-/** The parameter of each `stop()` defaults to null, because Mocha passes a callback if `stop.length` is 1. */
-export function isCrash(options: StopArgument): boolean {
-  try {
-    return (options as StopOptions | null)?.crashed === true;
-  } catch {
-    return false; // A callback's argument can be anything, including a proxy that throws.
-  }
-}

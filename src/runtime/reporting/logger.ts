@@ -44,43 +44,11 @@ export interface MessageLogger {
 }
 
 /**
- * A `MessageLogger` as the constructors' parameter types declare it. In a union with `Logger`, a second set of
- * signatures would stop TypeScript from inferring the parameters of an inline `Logger`.
+ * The type of the `logger` option: a {@link Logger} or a {@link MessageLogger}. The second is declared loosely,
+ * because its signatures would stop TypeScript from inferring the parameters of an inline `Logger`.
  */
 // biome-ignore lint/suspicious/noExplicitAny: only `any` adds no signature to a union and is still callable
-export type LooseMessageLogger = Pick<MessageLogger, 'log'> & { warn: any; error: any };
-
-/**
- * A `Logger` as the constructors' parameter types declare it. TypeScript infers parameters from overloads only
- * under `noImplicitAny`. Without that flag, an inline logger needs no types, and inferring these would reject
- * one that takes the message first.
- */
-export interface OverloadedLogger extends Logger {
-  warn(fields: LogFields, message: string): unknown;
-  warn(fields: LogFields, message: string): void;
-  error(fields: LogFields, message: string): unknown;
-  error(fields: LogFields, message: string): void;
-}
-
-/**
- * The type of the `logger` option: a `Logger`, or either kind if `Kind` is `AnyKind`. The options interfaces
- * pass their type parameter here.
- */
-export type LoggerOption<Kind> = unknown extends Kind ? OverloadedLogger | LooseMessageLogger : Logger;
-
-/**
- * Selects both kinds of logger. TypeScript treats `Options<any>` as assignable to `Options`, so a program can
- * use a constructor's parameter type in place of the options interface. Overloads would do the same, but a
- * union of overloaded constructors cannot be called.
- */
-// biome-ignore lint/suspicious/noExplicitAny: see above
-export type AnyKind = any;
-
-/** Equals `Options`, except that `logger` may also be a `MessageLogger`. The constructors accept this type. */
-export type WithAnyLogger<Options> = Omit<Options, 'logger'> & {
-  /** pino, winston, `console`, or the `Logger` of NestJS. */
-  readonly logger?: Logger | MessageLogger | undefined;
-};
+export type LoggerOption = Logger | { log(message: string): unknown; warn: any; error: any };
 
 const WINDOW_MS = 10_000;
 const ENTRIES_PER_WINDOW = 10;

@@ -1,8 +1,7 @@
-import type { RaftNode } from 'raftbeat';
+import type { RaftNode, StopOptions } from 'raftbeat';
 import type { RaftGroup, RaftHost } from 'raftbeat/host';
 import type { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { EnvNode } from '../../../src/env/env-node.js';
 import { L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { hang } from '../../support/schedules/schedule-cluster.js';
@@ -192,15 +191,7 @@ test.each(
   KINDS.flatMap((kind) => ['SIGTERM', {}, null, { crashed: 'yes' }].map((value) => [kind, value] as const)),
 )('on %s, stop(%j) is a plain stop', async (kind, value) => {
   const { service, leader } = await withJob(kind, 600);
-  const { stopMs } = await measure(service, (leader.process as RaftNode).stop(value));
-  expect(stopMs).toBeGreaterThanOrEqual(600);
-});
-
-test('a stop ignores an argument whose properties throw', async () => {
-  const { service, leader } = await withJob('nodes', 600);
-  const { proxy, revoke } = Proxy.revocable({}, {});
-  revoke();
-  const { stopMs } = await measure(service, (leader.process as RaftNode).stop(proxy));
+  const { stopMs } = await measure(service, (leader.process as RaftNode).stop(value as StopOptions));
   expect(stopMs).toBeGreaterThanOrEqual(600);
 });
 
@@ -238,9 +229,4 @@ test('a host hands over the groups whose jobs have ended, and no others', async 
   await service.finish(crash(leader));
   await service.world.advance(50);
   expect([others.some((group) => group.isLeader()), service.leader]).toEqual([true, undefined]);
-});
-
-test.each(KINDS)('stop of %s declares no parameter, which Mocha would take for a callback', async (kind) => {
-  const { leader } = await elected(kind);
-  expect([leader.process.stop.length, EnvNode.prototype.stop.length]).toEqual([0, 0]);
 });

@@ -1,26 +1,11 @@
 import { Logger as NestLogger } from '@nestjs/common';
 import { pino } from 'pino';
-import type {
-  AnyKind,
-  LogFields,
-  Logger,
-  LoggerOption,
-  LooseMessageLogger,
-  MessageLogger,
-  OverloadedLogger,
-  RaftNodeOptions,
-  Transport,
-  WithAnyLogger,
-} from 'raftbeat';
+import type { LogFields, Logger, MessageLogger, RaftNodeOptions, Transport } from 'raftbeat';
 import { RaftNode } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 import { RaftHost, type RaftHostOptions } from 'raftbeat/host';
 import { Replica, type ReplicaOptions, type SharedRecord } from 'raftbeat/replicas';
 import { describe, expectTypeOf, test } from 'vitest';
-
-type NodeParameter = ConstructorParameters<typeof RaftNode>[0];
-type HostParameter = ConstructorParameters<typeof RaftHost>[0];
-type ReplicaParameter = ConstructorParameters<typeof Replica>[0];
 
 declare const record: SharedRecord;
 declare const transport: Transport;
@@ -44,11 +29,11 @@ describe('the parameters of an inline logger', () => {
 
   test('are inferred through subclasses and derived types', () => {
     class Subclass extends RaftNode {}
-    interface Extended extends HostParameter {
+    interface Extended extends RaftHostOptions {
       readonly region?: string;
     }
     const createHost = (options: Partial<Extended>) => new RaftHost({ ...host, ...options });
-    const logger: ReplicaParameter['logger'] = {
+    const logger: ReplicaOptions['logger'] = {
       info() {},
       warn: (f) => f.node,
       error: (f, m) => write(m, f),
@@ -59,55 +44,12 @@ describe('the parameters of an inline logger', () => {
   });
 });
 
-describe("a constructor's parameter type", () => {
-  test('is assignable to the options interface', () => {
-    const ofNode = (options: NodeParameter): RaftNodeOptions => options;
-    const ofHost = (options: HostParameter): RaftHostOptions => options;
-    const ofReplica = (options: ReplicaParameter): ReplicaOptions => options;
-    expectTypeOf([ofNode, ofHost, ofReplica]).not.toBeAny();
-  });
-
-  test('has a logger that can be called', () => {
-    const log = ({ logger }: NodeParameter | HostParameter | ReplicaParameter, fields: LogFields) => {
-      if (logger && 'info' in logger) logger.info(fields, 'text');
-      logger?.warn(fields, 'text');
-      logger?.error(fields, 'text');
-    };
-    expectTypeOf(log).returns.toBeVoid();
-  });
-
-  test('has a logger that narrows to either kind', () => {
-    const logger = {} as NonNullable<NodeParameter['logger']>;
-    if ('info' in logger) expectTypeOf(logger).toExtend<Logger>();
-    else expectTypeOf(logger).toExtend<MessageLogger>();
-  });
-
-  test('lets a subclass that takes the options interface replace its base class', () => {
-    class Subclass extends RaftNode {
-      constructor(options: RaftNodeOptions) {
-        super({ preset: 'lan', ...options });
-      }
-    }
-    expectTypeOf(Subclass).toExtend<typeof RaftNode>();
-  });
-
-  test('is interchangeable with WithAnyLogger', () => {
-    expectTypeOf<WithAnyLogger<RaftNodeOptions>>().toExtend<NodeParameter>();
-    expectTypeOf<NodeParameter>().toExtend<WithAnyLogger<RaftNodeOptions>>();
-  });
-});
-
-test('every type that an inferred options type mentions can be named in a declaration file', () => {
-  expectTypeOf<NodeParameter['logger']>().toEqualTypeOf<LoggerOption<AnyKind> | undefined>();
-  expectTypeOf<LoggerOption<AnyKind>>().toEqualTypeOf<OverloadedLogger | LooseMessageLogger>();
-});
-
 describe('the logger option', () => {
   test("accepts pino, console and Nest's Logger, also through derived types", () => {
     for (const logger of [pino(), console, new NestLogger(), {} as Logger | MessageLogger, undefined]) {
-      new RaftNode({ ip: 'a', logger } satisfies NodeParameter);
-      new RaftHost({ ...host, logger } satisfies HostParameter);
-      new Replica({ record, logger } satisfies ReplicaParameter);
+      new RaftNode({ ip: 'a', logger } satisfies RaftNodeOptions);
+      new RaftHost({ ...host, logger } satisfies RaftHostOptions);
+      new Replica({ record, logger } satisfies ReplicaOptions);
       fromEnv({ logger } satisfies Parameters<typeof fromEnv>[0]);
     }
   });
@@ -119,14 +61,8 @@ describe('the logger option', () => {
     });
   });
 
-  test('is a Logger in the options interfaces', () => {
-    expectTypeOf<RaftNodeOptions['logger']>().toEqualTypeOf<Logger | undefined>();
-    expectTypeOf<RaftHostOptions['logger']>().toEqualTypeOf<Logger | undefined>();
-    expectTypeOf<ReplicaOptions['logger']>().toEqualTypeOf<Logger | undefined>();
-  });
-
   test('rejects a logger that lacks a method', () => {
-    expectTypeOf<{ ip: string; logger: Omit<Logger, 'info'> }>().not.toExtend<NodeParameter>();
-    expectTypeOf<{ ip: string; logger: Omit<MessageLogger, 'error'> }>().not.toExtend<NodeParameter>();
+    expectTypeOf<{ ip: string; logger: Omit<Logger, 'info'> }>().not.toExtend<RaftNodeOptions>();
+    expectTypeOf<{ ip: string; logger: Omit<MessageLogger, 'error'> }>().not.toExtend<RaftNodeOptions>();
   });
 });
