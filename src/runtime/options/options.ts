@@ -6,7 +6,7 @@ import { type Clock, systemClock } from '../clock.js';
 import type { RaftWarning } from '../health/warnings.js';
 import { ownProcess } from '../process/own-process.js';
 import type { Logger, LoggerOption, MessageLogger } from '../reporting/logger.js';
-import { inEitherOrder, withFields } from '../reporting/logger-adapters.js';
+import { withFields, withFieldsFirst } from '../reporting/logger-adapters.js';
 import type { Transport } from '../transport.js';
 import { memberWarnings } from './unknown-options.js';
 
@@ -181,7 +181,7 @@ export function resolveRuntimeOptions(
 /** @throws RaftError `BAD_OPTION` */
 function resolveLogger(logger: LoggerOption | undefined): Logger | undefined {
   if (logger === undefined) return undefined;
-  if (hasMethods(logger, 'info', 'warn', 'error')) return inEitherOrder(logger as Logger);
+  if (hasMethods(logger, 'info', 'warn', 'error')) return withFieldsFirst(logger as Logger);
   const expected =
     "an object with info (or log), warn and error methods, such as pino, console or Nest's Logger";
   checkOption('logger', hasMethods(logger, 'log', 'warn', 'error'), expected);

@@ -16,26 +16,11 @@ export function withFields(logger: MessageLogger): Logger {
   };
 }
 
-/** Adapts a logger that has the methods of a `Logger`, but may expect the message as its first argument. */
-export function inEitherOrder(logger: Logger): Logger {
-  const at = isWinston(logger) ? winstonMethod.bind(null, logger) : fieldsFirstMethod.bind(null, logger);
+/** Adapts winston, which has the methods of a `Logger` but expects the message first. */
+export function withFieldsFirst(logger: Logger): Logger {
+  if (!isWinston(logger)) return logger;
+  const at = (level: Level): Logger[Level] => winstonMethod(logger, level);
   return { info: at('info'), warn: at('warn'), error: at('error') };
-}
-
-/**
- * tslog takes the fields first, and would print the hidden methods of `fieldsFirstMethod` in every entry. A method
- * that a subclass or a proxy has replaced is not tslog's, and may expect the message first.
- */
-function isTslogMethod(logger: Logger, level: Level): boolean {
-  // A mock that is a proxy may have every property, as a function.
-  const isTslog = 'attachTransport' in logger && 'settings' in logger && typeof logger.settings === 'object';
-  return isTslog && logger[level] === baseMethod(logger, level);
-}
-
-/** Returns the method of the most basic class that defines it. */
-function baseMethod(logger: Logger, level: Level): unknown {
-  const parent: Logger | null = Object.getPrototypeOf(logger);
-  return parent?.[level] ? baseMethod(parent, level) : logger[level];
 }
 
 /** Recognizes a winston logger, its children and the module itself. consola has `add` and `remove` too. */
@@ -49,39 +34,6 @@ function winstonMethod(logger: Winston, level: Level): Logger[Level] {
   // winston treats `%d` in a message as a placeholder, and would consume the fields as its value.
   return (fields, message) =>
     message.includes('%') ? logger[level]({ ...fields, message }) : logger[level](message, fields);
-}
-
-/**
- * A logger that expects the message first converts the fields to a string or to JSON, so both conversions
- * include the message. They are not enumerable, which hides them from pino and `console`.
- *
- * A logger that masks secrets may copy these methods along with the fields. On such a copy, they must not
- * bring back the unmasked message or fields.
- */
-function fieldsFirstMethod(logger: Logger, level: Level): Logger[Level] {
-  return (fields, message) => {
-    const entry = { ...fields };
-    if (isTslogMethod(logger, level)) return logger[level](entry, message);
-    // A call without an object has no receiver, or `globalThis` in a bundle that is not in strict mode.
-    const isCopy = (receiver: object | undefined): receiver is object =>
-      receiver !== entry && receiver !== undefined && receiver !== globalThis;
-    function asString(this: object | undefined): string {
-      return isCopy(this) ? Object.prototype.toString.call(this) : lineOf(entry, message);
-    }
-    function asJson(this: object | undefined): object {
-      return isCopy(this) ? withoutMethods(this) : { message, ...entry };
-    }
-    Object.defineProperties(entry, {
-      toString: { value: asString, writable: true, configurable: true },
-      toJSON: { value: asJson, writable: true, configurable: true },
-    });
-    return logger[level](entry, message);
-  };
-}
-
-/** If the result still had `toJSON`, a serializer that converts each result again would never finish. */
-function withoutMethods(copy: object): object {
-  return Object.fromEntries(Object.entries({ ...copy }).filter(([, value]) => typeof value !== 'function'));
 }
 
 function lineOf({ code }: LogFields, message: string): string {

@@ -85,64 +85,10 @@ describe.each([
     expect(calls).toEqual([expected]);
   });
 
-  test('is readable if a logger prints only its first argument', () => {
+  test('has plain fields, so a logger that masks the message cannot leak it through them', () => {
     const seen: unknown[] = [];
-    const print = (message: unknown) => seen.push(`${message}`, JSON.parse(JSON.stringify(message)));
+    const print = (fields: object) => seen.push(Reflect.ownKeys(fields), JSON.parse(JSON.stringify(fields)));
     warn({ info: print, warn: print, error: print });
-    expect(seen).toEqual([`${MESSAGE} (SLOW_JOB)`, { ...FIELDS, message: MESSAGE }]);
-  });
-
-  test.each([
-    [{ settings: {}, attachTransport() {} }, []],
-    [{ settings: {} }, ['toString', 'toJSON']],
-    [{ settings() {}, attachTransport() {} }, ['toString', 'toJSON']],
-  ])("has no hidden methods only for a logger with tslog's members: %o", (members, hidden) => {
-    const names: string[] = [];
-    const print = (fields: object) => names.push(...Object.getOwnPropertyNames(fields));
-    warn({ ...members, info: print, warn: print, error: print });
-    expect(names).toEqual([...Object.keys(FIELDS), ...hidden]);
-  });
-
-  test('has the hidden methods if a subclass or a proxy has replaced the method of tslog', () => {
-    const isReadable: boolean[] = [];
-    const print = (fields: object) => isReadable.push(`${fields}`.includes(MESSAGE));
-    const replaced = (fields: object) => print(fields);
-    const tslog = { settings: {}, attachTransport() {}, info: print, warn: print, error: print };
-    const subclass = (methods: object) => Object.create(Object.setPrototypeOf(methods, tslog));
-    warn(subclass({ info: replaced }));
-    warn(subclass({ warn: replaced }));
-    warn(new Proxy(subclass({}), { get: (target, name) => (name === 'warn' ? replaced : target[name]) }));
-    expect(isReadable).toEqual([false, true, true]);
-  });
-
-  test.each([
-    ['strict', undefined],
-    ['sloppy', globalThis],
-  ])('is readable if a logger calls a hidden method without its object, in %s mode', (_mode, receiver) => {
-    const seen: unknown[] = [];
-    const print = (fields: object) =>
-      seen.push(...['toString', 'toJSON'].map((name) => Reflect.get(fields, name).call(receiver)));
-    warn({ info: print, warn: print, error: print });
-    expect(seen).toEqual([`${MESSAGE} (SLOW_JOB)`, { ...FIELDS, message: MESSAGE }]);
-  });
-
-  test('does not restore the message or a masked field on a copy that has the hidden methods', () => {
-    const copies: { toJSON(): unknown }[] = [];
-    const print = (fields: object) => {
-      const all = Object.getOwnPropertyNames(fields).map((name) => [name, Reflect.get(fields, name)]);
-      copies.push({ ...Object.fromEntries(all), node: '***' });
-    };
-    warn({ info: print, warn: print, error: print });
-    expect(copies.map((copy) => [copy.toJSON(), `${copy}`])).toStrictEqual([
-      [{ ...FIELDS, node: '***' }, '[object Object]'],
-    ]);
-  });
-
-  test.each(['toString', 'toJSON'])('lets a logger replace or delete the hidden %s', (name) => {
-    const results: boolean[] = [];
-    const print = (fields: object) =>
-      results.push(Reflect.set(fields, name, undefined), Reflect.deleteProperty(fields, name));
-    warn({ info: print, warn: print, error: print });
-    expect(results).toEqual([true, true]);
+    expect(seen).toEqual([Object.keys(FIELDS), FIELDS]);
   });
 });
