@@ -95,7 +95,7 @@ function requireLoopback(options: HttpTransportOptions, endpoints: readonly Endp
  * applies them, because the transport may have a secret of its own, or be of a kind that takes none.
  */
 export function ownTransportWarnings(env: Environment, transport: Transport): readonly RaftWarning[] {
-  const bus = BUS_LINK.find(transport);
+  const bus = BUS_LINK.of(transport);
   if (bus !== undefined) return bus.hasSecret ? [] : unusedSecretWarnings(env);
   if (!secretVariables(env).includes('RAFTBEAT_SECRETS')) return [];
   const message =

@@ -4,9 +4,9 @@ import type { RaftEvents } from '../core/events.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import type { Elector } from '../runtime/elector.js';
 import type { JobOptions, JobRunner, LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
-import { SCHEDULING, type Scheduling } from '../runtime/jobs/schedule-host.js';
+import type { Scheduling } from '../runtime/jobs/schedule-host.js';
 import type { LeaderView } from '../runtime/leader-view.js';
-import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
+import { createOperations, type Operations } from '../runtime/operations/operations.js';
 import type { InstanceView } from '../runtime/operations/report.js';
 import { signalOf } from '../runtime/options/wait-options.js';
 import type { RejectionThrottle } from '../runtime/rejection-throttle.js';
@@ -42,8 +42,16 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
     super();
     this.name = backend.name;
     this.#backend = backend;
-    SCHEDULING.define(this, () => backend.scheduling());
-    OPERATIONS.define(this, () => createOperations(backend.scheduling(), () => backend.instanceView()));
+  }
+
+  /** @internal How schedules attach to this group. */
+  get internalScheduling(): Scheduling {
+    return this.#backend.scheduling();
+  }
+
+  /** @internal What the dashboard and the `schedules` command can do. */
+  get internalOperations(): Operations {
+    return createOperations(this.internalScheduling, () => this.#backend.instanceView());
   }
 
   /**

@@ -6,7 +6,6 @@ import { checkOption, RaftError } from '../core/errors.js';
 import type { LeaderLostEvent, MakeLeaderEvent, RaftEvents } from '../core/events.js';
 import type { StoredState } from '../core/outputs.js';
 import { notRunning } from '../runtime/errors.js';
-import { GATE } from '../runtime/gate/check-voters.js';
 import { DeployGate } from '../runtime/gate/gate.js';
 import { findBusLink, type StartCallbacks } from '../runtime/health/bus-link.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
@@ -17,7 +16,7 @@ import { listJobs } from '../runtime/jobs/job-list.js';
 import { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import { withSchedulesCommand } from '../runtime/operations/command.js';
-import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
+import { createOperations, type Operations } from '../runtime/operations/operations.js';
 import { viewOf } from '../runtime/operations/report.js';
 import type { StopOptions } from '../runtime/options/stop-options.js';
 import { detached } from '../runtime/process/async-context.js';
@@ -148,10 +147,18 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       onEvent: (group, name, event) => this.#onGroupEvent(group, name, event),
       warn: (code, message) => this.emit('warning', { code, message }),
     };
-    const scheduling = { host: this.#groupHost.schedules, log: this.#groupHost.scheduleLog };
-    OPERATIONS.define(this, () => createOperations(scheduling, () => viewOf('host', this.metrics())));
     this.#gate = new DeployGate(this.#options);
-    GATE.define(this, () => this.#gate);
+  }
+
+  /** @internal What the dashboard and the `schedules` command can do. */
+  get internalOperations(): Operations {
+    const { schedules, scheduleLog } = this.#groupHost;
+    return createOperations({ host: schedules, log: scheduleLog }, () => viewOf('host', this.metrics()));
+  }
+
+  /** @internal See `checkVoters`. */
+  get internalGate(): DeployGate {
+    return this.#gate;
   }
 
   /** This host's id. */
@@ -370,7 +377,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       for (const group of this.#groups.values()) this.#open(driver, group);
       const receive = withSchedulesCommand(
         (request, from) => driver.receive(request, from),
-        OPERATIONS.of(this),
+        this.internalOperations,
       );
       const callbacks: StartCallbacks = [
         this.#gate.wrap(receive),

@@ -5,7 +5,6 @@ import type { ReplicaOptions } from '../replicas/options.js';
 import type { SharedRecord } from '../replicas/record.js';
 import { Replica } from '../replicas/replica.js';
 import { SCHEDULES_RECORD } from '../replicas/schedules-record.js';
-import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { ignoredValues } from '../schedule/option-rules.js';
 import { resolveSchedule } from '../schedule/options.js';
 import { startSchedule } from '../schedule/start.js';
@@ -59,7 +58,7 @@ export interface Jobs extends Replica {
 export async function startJobs(options: ReplicaOptions): Promise<Jobs> {
   const replica = new Replica({ ...options, stopOnSignals: options?.stopOnSignals ?? true });
   const lease = options.record;
-  const { host, generation } = SCHEDULING.of(replica);
+  const { host, generation } = replica.internalScheduling;
   const firstGeneration = generation();
   const hasStopped = (): boolean => generation() !== firstGeneration && !replica.metrics().isRunning;
   const schedule: Jobs['schedule'] = (given, job) => {

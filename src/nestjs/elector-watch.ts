@@ -1,5 +1,4 @@
 import { Logger } from '@nestjs/common';
-import { MAY_LEAD } from '../replicas/may-lead.js';
 import { reasonOf } from '../runtime/reason.js';
 import { LOG_CONTEXT, type ModuleElector } from './elector.js';
 
@@ -52,7 +51,7 @@ export class ElectorWatch {
 }
 
 function canLead(elector: ModuleElector): boolean {
-  if (!('members' in elector)) return MAY_LEAD.of(elector) !== false;
+  if (!('members' in elector)) return elector.internalHasPriority;
   return elector.members.some(({ ip, priority, observer }) => ip === elector.ip && priority > 0 && !observer);
 }
 

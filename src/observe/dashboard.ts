@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { checkOption, type ErrorReply, RaftError } from '../core/errors.js';
 import type { RaftHost } from '../host/host.js';
 import type { Elector } from '../runtime/elector.js';
-import { OPERATIONS, type Operations } from '../runtime/operations/operations.js';
+import { type Operations, operationsOf } from '../runtime/operations/operations.js';
 import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { reasonOf } from '../runtime/reason.js';
 import { type PageRequest, pageRequestOf, queryOf, respond } from './dashboard/respond.js';
@@ -93,11 +93,8 @@ export function dashboard<FrameworkRequest = IncomingMessage>(
   raft: Elector | RaftHost,
   options: DashboardOptions<FrameworkRequest>,
 ): Dashboard {
-  checkOption(
-    'raft',
-    OPERATIONS.isOn(raft),
-    'a RaftNode, Replica, RaftGroup or RaftHost of this release or a later one',
-  );
+  const operations = operationsOf(raft) as Operations;
+  checkOption('raft', operations !== undefined, 'a RaftNode, Replica, RaftGroup or RaftHost');
   const { token = null, authorize, controls = false } = validate(options);
   const serve = (request: PageRequest, original: unknown): Promise<PageResponse> =>
     respond(request, {
@@ -105,15 +102,14 @@ export function dashboard<FrameworkRequest = IncomingMessage>(
       controls,
       authorize:
         authorize &&
-        ((access) =>
-          runAuthorize(() => authorize(original as FrameworkRequest, access), OPERATIONS.of(raft))),
-      ask: (query) => OPERATIONS.of(raft).handle(query, { name: 'the dashboard', errors: true }),
+        ((access) => runAuthorize(() => authorize(original as FrameworkRequest, access), operations)),
+      ask: (query) => operations.handle(query, { name: 'the dashboard', errors: true }),
     });
   let hasWarned = false;
   const warnIfNotFound = ({ headersSent, statusCode }: ServerResponse): void => {
     if (hasWarned || !headersSent || statusCode !== 404) return;
     hasWarned = true;
-    OPERATIONS.of(raft).warn({ code: 'SUSPICIOUS_VALUE', message: ANSWERED_FIRST });
+    operations.warn({ code: 'SUSPICIOUS_VALUE', message: ANSWERED_FIRST });
   };
   // Koa answers 404 unless its middleware returns a promise for the response. The promise never rejects, and the
   // declared result is `void`, so that other callers can ignore it.

@@ -1,5 +1,5 @@
 // Reads the instances of an exporter, and warns if two of them would share their series.
-import { OPERATIONS } from '../runtime/operations/operations.js';
+import { operationsOf } from '../runtime/operations/operations.js';
 import type { HostMetrics, RaftMetrics } from '../wire/metrics-reply.js';
 import type { Watched } from './instruments.js';
 
@@ -49,7 +49,7 @@ function warnOfDuplicate(instance: Watched, ip: string): void {
   const code = 'SUSPICIOUS_VALUE';
   const message = `metrics are exported more than once as ${JSON.stringify(ip)}, so their values merge, which can hide a failed job. Give each replica or startJobs call its own label, or each node its own id, and export it once`;
   // An application's own metrics source has no `warning` event.
-  const operations = OPERATIONS.of(instance);
+  const operations = operationsOf(instance);
   if (typeof operations?.warn === 'function') operations.warn({ code, message });
   else process.emitWarning(message, { type: 'RaftWarning', code });
 }

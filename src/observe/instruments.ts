@@ -1,5 +1,5 @@
 import type { RaftErrorCode } from '../core/errors.js';
-import type { Health, HostMetrics, LinkMetrics, RaftMetrics, Tally } from '../wire/metrics-reply.js';
+import type { HostMetrics, LinkMetrics, RaftMetrics, Tally } from '../wire/metrics-reply.js';
 import { ERROR_CODES } from './error-codes.js';
 
 /** A `RaftNode`, a `RaftHost`, a `Replica` or the result of `startJobs`. */
@@ -60,7 +60,7 @@ export const INSTRUMENTS: readonly Instrument[] = [
       'failures_tolerated',
       '{failure}',
       'Additional voter failures the cluster can tolerate; not reported by followers',
-      (metrics) => sampleOf(healthOf(metrics), 'failuresTolerated'),
+      (metrics) => sampleOf(metrics.health, 'failuresTolerated'),
     ),
     absentValue: -1,
   },
@@ -252,17 +252,8 @@ function ofFollowers(name: ScalarField<LinkMetrics>): Read {
   };
 }
 
-/**
- * Returns the `health` field of a metrics source. A source that was written for an older version of raftbeat
- * may have no health, or only some of its fields.
- */
-function healthOf({ health }: { readonly health?: Health }): Partial<Health> {
-  return health ?? {};
-}
-
 function jobFaults(metrics: RaftMetrics | HostMetrics): readonly Sample[] {
-  const faults = healthOf(metrics).jobFaults;
-  if (faults === undefined) return [];
+  const faults = metrics.health.jobFaults;
   return JOB_STATES.map((state) => ({
     labels: { state },
     value: faults.filter((fault) => fault.state === state).length,
@@ -290,7 +281,7 @@ function scheduleAttempts({ schedules = [] }: RaftMetrics | HostMetrics): readon
 
 /** `lostRuns` lacks an unstored loss, the list of faults may be full, and a later success clears both. */
 function lostRun(metrics: RaftMetrics | HostMetrics): readonly Sample[] {
-  const { jobFaults: faults = [] } = healthOf(metrics);
+  const faults = metrics.health.jobFaults;
   const failed = new Set(faults.filter(({ state }) => state === 'failed').map(({ schedule }) => schedule));
   const samples = (metrics.schedules ?? []).map(({ name, lostRuns, hasRecentLoss = false }) => ({
     labels: { schedule: name },

@@ -6,7 +6,7 @@ import type { SharedRecord } from './record.js';
  * The record in which `startJobs` keeps the schedules, if the lease is in this one. It is always the same object,
  * because schedules compare records by identity to share their queries. Custom records do not define this getter.
  */
-export const SCHEDULES_RECORD: HiddenGetter<SharedRecord | undefined> = new HiddenGetter('schedules record');
+export const SCHEDULES_RECORD: HiddenGetter<SharedRecord> = new HiddenGetter('schedules record');
 
 export const SCHEDULES_SUFFIX = '-schedules';
 

@@ -1,7 +1,6 @@
 // The operator's side of a cancel. `Attempt` and `Planner` act on what it stores.
 import { checkOption, RaftError } from '../core/errors.js';
 import { isBuiltIn } from '../runtime/built-in.js';
-import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { registrationOf, update } from './control.js';
 import { checkTarget, type Registration, type ScheduleTarget, sharedOf } from './registration.js';
 import { iso } from './reporting/reports.js';
@@ -32,7 +31,7 @@ import { decodeState, isCanceled, isTime, isUnfinished, type Run, type State } f
  */
 export async function cancelRun(raft: ScheduleTarget, name: string, scheduledAt: Date): Promise<void> {
   checkTarget(raft);
-  await sharedOf(SCHEDULING.of(raft).host).throttle.run(() => {
+  await sharedOf(raft.internalScheduling.host).throttle.run(() => {
     const schedule = registrationOf(raft, name);
     const isValid = isBuiltIn(scheduledAt, 'Date') && isTime(scheduledAt.getTime());
     checkOption('scheduledAt', isValid, 'a valid Date', scheduledAt);

@@ -1,6 +1,5 @@
 import { checkOption, RaftError, shortText } from '../core/errors.js';
 import { isBuiltIn } from '../runtime/built-in.js';
-import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { checkTarget, findRegistration, type Registration, type ScheduleTarget } from './registration.js';
 import { iso } from './reporting/reports.js';
@@ -115,7 +114,7 @@ export function registrationOf(raft: ScheduleTarget, name: string): Registration
 }
 
 function notRegistered(raft: ScheduleTarget, name: unknown): RaftError {
-  const { host, namePrefix = '' } = SCHEDULING.of(raft);
+  const { host, namePrefix = '' } = raft.internalScheduling;
   if (hasStopped(raft))
     return new RaftError(
       'BAD_OPTION',
@@ -131,7 +130,7 @@ function notRegistered(raft: ScheduleTarget, name: unknown): RaftError {
 function hasStopped(raft: ScheduleTarget): boolean {
   // A group has no metrics of its own, but its term is 0 while it is stopped.
   const isRunning = 'metrics' in raft ? raft.metrics().isRunning : raft.term > 0;
-  return !isRunning && SCHEDULING.of(raft).generation() > 0;
+  return !isRunning && raft.internalScheduling.generation() > 0;
 }
 
 async function runNow(schedule: Registration, options: RunNowOptions): Promise<Date> {

@@ -9,7 +9,6 @@ import { CallLimit } from '../runtime/call-limit.js';
 import type { Clock } from '../runtime/clock.js';
 import type { LeasedRuns } from '../runtime/jobs/leased-runs.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
-import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { RejectionThrottle } from '../runtime/rejection-throttle.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import { Activation } from './activation.js';
@@ -135,7 +134,7 @@ export function register(
   options: ResolvedSchedule,
   job: Registration['job'],
 ): Registration {
-  const { host, generation, instance = 'unknown', log, registry, namePrefix = '' } = SCHEDULING.of(raft);
+  const { host, generation, instance, log, registry, namePrefix = '' } = raft.internalScheduling;
   const { clock, handoverMs, timing } = host.options;
   const name = namePrefix + options.name;
   const previous = findRegistration(raft, options.name);
@@ -193,11 +192,11 @@ export function register(
 
 /** @throws RaftError `BAD_OPTION` */
 export function checkTarget(raft: ScheduleTarget): void {
-  checkOption('raft', SCHEDULING.isOn(raft), 'a RaftNode, RaftGroup or Replica');
+  checkOption('raft', raft?.internalScheduling !== undefined, 'a RaftNode, RaftGroup or Replica');
 }
 
 export function findRegistration(raft: ScheduleTarget, name: string): Registration | undefined {
-  const { host, namePrefix = '' } = SCHEDULING.of(raft);
+  const { host, namePrefix = '' } = raft.internalScheduling;
   return sharedByHost.get(host)?.registrations.get(namePrefix + name);
 }
 
@@ -228,12 +227,10 @@ function storeOpener(
   name: string,
   { record }: ResolvedSchedule,
 ): (runLeaseMs: number | undefined) => StateStore {
-  const { host, hasRegistry, registry, leaseRecord, instance = 'unknown' } = SCHEDULING.of(raft);
+  const { host, hasRegistry, registry, leaseRecord, instance } = raft.internalScheduling;
   if (record === undefined) {
-    // A registry whose size and exposure are unknown gets no history.
-    const isHalfFull = registry?.isHalfFull ?? (() => true);
-    if (hasRegistry)
-      return () => inRegistry(raft as RaftNode, name, sharedOf(host).registryWrites, isHalfFull);
+    if (hasRegistry && registry !== undefined)
+      return () => inRegistry(raft as RaftNode, name, sharedOf(host).registryWrites, registry.isHalfFull);
     const alternative = hasRegistry === false ? ', or set `registry: true` on every node' : '';
     const method = leaseRecord === undefined ? '' : '. If you use startJobs, call jobs.schedule() instead';
     throw new RaftError(

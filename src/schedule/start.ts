@@ -1,5 +1,4 @@
 import { checkOption } from '../core/errors.js';
-import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { isMisspelling } from '../runtime/options/unknown-options.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import { findMisreads } from './calendar/misreads.js';
@@ -28,7 +27,7 @@ export function startSchedule(
 ): Promise<void> {
   checkOption('job', typeof job === 'function', 'a function', job);
   const control = (): ScheduleControl => controlSchedule(raft, resolved.name);
-  const needsStart = !startsElector && SCHEDULING.of(raft).isStarted?.() === false;
+  const needsStart = !startsElector && !raft.internalScheduling.isStarted();
   return run(raft, options, register(raft, resolved, job), control, needsStart);
 }
 
@@ -40,7 +39,7 @@ async function run(
   needsStart: boolean,
 ): Promise<void> {
   const { name, shared, store, signal } = registration;
-  const { host, runTask, namePrefix } = SCHEDULING.of(raft);
+  const { host, runTask, namePrefix } = raft.internalScheduling;
   let runner: Runner | null = null;
   const fault = (): JobFault | null => runner?.fault() ?? runner?.runFault() ?? null;
   host.schedules.set(name, new Hosted(registration, { namePrefix, fault, control }));
@@ -96,7 +95,7 @@ function announce(
   if (!willRun) return;
   const definition = `${JSON.stringify(calendar.cron)} in ${calendar.timeZone}`;
   const wait = needsStart ? 'waits for start(); once started, it ' : '';
-  SCHEDULING.of(raft).log?.(
+  raft.internalScheduling.log?.(
     name,
     `schedule ${JSON.stringify(name)} (${definition}) ${wait}next runs at ${upcoming(1)}`,
   );

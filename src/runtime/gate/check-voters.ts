@@ -1,5 +1,4 @@
 import { RaftError } from '../../core/errors.js';
-import { HiddenGetter } from '../hidden-getter.js';
 
 /** The result of {@link checkVoters}. */
 export interface VotersCheck {
@@ -9,7 +8,9 @@ export interface VotersCheck {
   readonly problems: readonly string[];
 }
 
-export const GATE: HiddenGetter<{ check(): Promise<VotersCheck> } | undefined> = new HiddenGetter('gate');
+interface Gated {
+  readonly internalGate?: { check(): Promise<VotersCheck> };
+}
 
 /**
  * The deploy gate: checks that there is a leader, and that every voter can vote and call its peers. It gives the
@@ -37,7 +38,7 @@ export const GATE: HiddenGetter<{ check(): Promise<VotersCheck> } | undefined> =
  * @throws RaftError `UNSUPPORTED` for a replica, a group, or a node with `rules: 'nacos'`
  */
 export async function checkVoters(raft: { readonly ip: string }): Promise<VotersCheck> {
-  const gate = GATE.of(raft);
+  const gate = (raft as Gated | undefined)?.internalGate;
   if (gate !== undefined) return gate.check();
   throw new RaftError(
     'UNSUPPORTED',

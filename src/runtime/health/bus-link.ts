@@ -41,7 +41,5 @@ export function recordBusLink(link: BusLink, callbacks: StartCallbacks): void {
 
 /** Returns the link of a transport that has started with `callbacks`, if it is a bus or wraps one. */
 export function findBusLink(transport: Transport, callbacks: StartCallbacks): BusLink | undefined {
-  return (
-    BUS_LINK.find(transport) ?? callbacks.map((each) => LINKS_BY_CALLBACK.get(Object(each))).find(Boolean)
-  );
+  return BUS_LINK.of(transport) ?? callbacks.map((each) => LINKS_BY_CALLBACK.get(Object(each))).find(Boolean);
 }

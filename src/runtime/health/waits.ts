@@ -1,5 +1,4 @@
 // Says what a handover or a shutdown is waiting for.
-import { HiddenGetter } from '../hidden-getter.js';
 
 const MAX_NAMED = 3;
 
@@ -15,9 +14,6 @@ export interface PendingHandover {
   readonly awaited: readonly string[];
   readonly handoverMs: number;
 }
-
-/** Lets a replica or a schedule read the pending handover of its node. */
-export const HANDOVER: HiddenGetter<PendingHandover | undefined> = new HiddenGetter('pending handover');
 
 export function describeHandover({ awaited, handoverMs }: PendingHandover): string {
   if (awaited.length === 0) return 'It is waiting for a successor to take over';

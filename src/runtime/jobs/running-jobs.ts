@@ -90,10 +90,7 @@ export class RunningJobs {
     return callersAmong(this.#running).length > 0;
   }
 
-  /**
-   * Calls `work` synchronously and tracks it until it settles. A schedule from another version of this package
-   * may be the caller, so add new parameters last.
-   */
+  /** Calls `work` synchronously and tracks it until it settles. */
   async run(work: () => unknown, isLeased: () => boolean = () => false, subject = 'a job'): Promise<void> {
     const invocation: Invocation = { subject, handoverCalls: 0, isLeased };
     this.#running.add(invocation);

@@ -1,7 +1,6 @@
 import type { CommonMetrics, JobFault, ScheduleAttempt, ScheduleStatus } from '../../wire/metrics-reply.js';
 import type { UnreadableState } from '../../wire/schedules.js';
 import type { RaftWarning } from '../health/warnings.js';
-import { HiddenGetter } from '../hidden-getter.js';
 import type { ResolvedRuntimeOptions } from '../options/options.js';
 import type { ScheduleLog } from '../reporting/reporter.js';
 import { LeasedRuns } from './leased-runs.js';
@@ -14,23 +13,22 @@ export interface RerunOptions {
 }
 
 /**
- * A registered schedule, as the dashboard and the admin command see it. They cannot import the schedule code,
- * which may even belong to another copy of the package.
+ * A registered schedule, as the dashboard and the admin command see it. They cannot import the schedule code.
  */
 export interface HostedSchedule {
   /** The `namePrefix` of the schedule's group. The name cannot tell, because a group's name may contain `/`. */
   readonly namePrefix: string | undefined;
-  /** The `SharedRecord` that stores the schedule's state, if any. An older copy of the package lacks it. */
-  readonly record?: object | undefined;
+  /** The `SharedRecord` that stores the schedule's state, if any. */
+  readonly record: object | undefined;
   status(): ScheduleStatus;
   /** Returns the recent attempts, oldest first. They contain errors, so only authorized clients may see them. */
   attempts(): readonly ScheduleAttempt[];
   /** Returns the schedule's entry for `health.jobFaults`, even if that list is full. It may quote an error. */
   fault(): JobFault | null;
-  /** Returns why the state cannot be read, which may quote an error. An older copy of the package lacks it. */
+  /** Returns why the state cannot be read, which may quote an error. */
   unreadable?(): UnreadableState | null;
-  /** See `cancelRun` in `raftbeat/schedule`. An older copy of the package lacks it. */
-  cancelRun?(scheduledAtMs: number): Promise<void>;
+  /** See `cancelRun` in `raftbeat/schedule`. */
+  cancelRun(scheduledAtMs: number): Promise<void>;
   /** See `ScheduleControl`. */
   readonly control: {
     runNow(options?: RerunOptions): Promise<Date>;
@@ -48,7 +46,7 @@ export class ScheduleHost {
   readonly leasedRuns: LeasedRuns;
   /**
    * Since when `mayLead` has allowed leading, on the monotonic clock, or Infinity while the replica stands by. It is
-   * undefined without that option, and in an older copy of the package.
+   * undefined without that option.
    */
   allowedSince: number | undefined;
 
@@ -69,8 +67,6 @@ export class ScheduleHost {
   }
 }
 
-export const SCHEDULING: HiddenGetter<Scheduling> = new HiddenGetter('scheduling');
-
 /** How schedules attach to one node, group or replica. */
 export interface Scheduling {
   readonly host: ScheduleHost;
@@ -78,17 +74,17 @@ export interface Scheduling {
   readonly runTask: (signal: AbortSignal | undefined, create: (hooks: TaskHooks) => Task) => Promise<void>;
   /** See `JobRunner.generation`. */
   readonly generation: () => number;
-  /** See `Lifecycle.isStarted`. An older copy of the package lacks it. */
-  readonly isStarted?: (() => boolean) | undefined;
+  /** See `Lifecycle.isStarted`. */
+  readonly isStarted: () => boolean;
   /** Writes a line about a schedule to the logger. It is undefined if there is no logger. */
   readonly log: ScheduleLog | undefined;
   /** A prefix for schedule names, so that the schedules of different groups on one host do not collide. */
   readonly namePrefix?: string;
-  /** The id of the node or host, or the label of the replica. An older copy of the package lacks it. */
-  readonly instance?: string;
+  /** The id of the node or host, or the label of the replica. */
+  readonly instance: string;
   /** Absent for groups and replicas, which cannot have a registry. */
   readonly hasRegistry?: boolean;
-  /** Absent for groups and replicas, and in an older copy of the package. */
+  /** Absent for groups and replicas. */
   readonly registry?: {
     /** Whether clients can read the registry without authentication. */
     readonly isPublic: () => boolean;

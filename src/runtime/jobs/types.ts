@@ -108,8 +108,8 @@ export interface JobOwner {
 
 /** Work that a `JobRunner` starts and stops with leadership: a `whileLeader` job or a schedule. */
 export interface Task {
-  /** How a message refers to the task. A schedule from an older copy of raftbeat lacks it. */
-  readonly subject?: string;
+  /** How a message refers to the task. */
+  readonly subject: string;
   /** If true, `fault` returns null until the task calls `onActive`. */
   readonly isIdle?: boolean;
   /** Resolves once the task is closed and the application's function has ended. */
@@ -152,6 +152,6 @@ export interface TaskHooks {
   isHandingOver(): boolean;
   /** The task must call this whenever it may have a new problem to report, such as a failure or a hang. */
   onFault(): void;
-  /** The task must call this when `isIdle` becomes false. A runner from an older copy of raftbeat lacks it. */
-  onActive?(): void;
+  /** The task must call this when `isIdle` becomes false. */
+  onActive(): void;
 }

@@ -10,7 +10,6 @@ import {
   type SchedulesRequest,
 } from '../../wire/schedules.js';
 import type { RaftWarning } from '../health/warnings.js';
-import { HiddenGetter } from '../hidden-getter.js';
 import type { HostedSchedule, Scheduling } from '../jobs/schedule-host.js';
 import { detached } from '../process/async-context.js';
 import { reasonOf } from '../reason.js';
@@ -49,8 +48,10 @@ export interface Operations {
   readonly warn: (warning: RaftWarning) => void;
 }
 
-/** Defined on nodes, replicas, groups and hosts. */
-export const OPERATIONS: HiddenGetter<Operations> = new HiddenGetter('operations');
+/** Returns undefined for anything but a node, replica, group or host. */
+export function operationsOf(raft: unknown): Operations | undefined {
+  return (raft as { readonly internalOperations?: Operations } | null | undefined)?.internalOperations;
+}
 
 type Target = Pick<Scheduling, 'host' | 'log' | 'namePrefix'>;
 
@@ -79,11 +80,6 @@ async function handle(
     throw new RaftError('NOT_RUNNING', `${view.instance} is not running`);
   if (schedule === undefined) throw unknownSchedule(name, view.instance, [...schedules.keys()]);
   if (action === undefined) return reportOf(view, [schedule], nowMs, client.errors);
-  if (cancel && schedule.cancelRun === undefined)
-    throw new RaftError(
-      'UNSUPPORTED',
-      'the schedule comes from an older copy of raftbeat, which cannot cancel a run',
-    );
   if (!cancel && scheduledAtMs !== undefined && scheduledAtMs > nowMs) {
     const times = `${iso(scheduledAtMs)} is in the future; the time on ${view.instance} is ${iso(nowMs)}`;
     throw new RaftError('BAD_REQUEST', `only a past run can be run again, but ${times}`);
@@ -105,13 +101,10 @@ async function handle(
   }
 }
 
-/**
- * A group sees only its own schedules among those of its host. Schedules of an older copy of the package are
- * left out, because they have neither history nor controls.
- */
+/** A group sees only its own schedules among those of its host. */
 function schedulesOf({ host, namePrefix }: Target): ReadonlyMap<string, HostedSchedule> {
   const isShown = (schedule: HostedSchedule): boolean =>
-    'control' in schedule && (namePrefix === undefined || schedule.namePrefix === namePrefix);
+    namePrefix === undefined || schedule.namePrefix === namePrefix;
   return new Map([...host.schedules].filter(([, schedule]) => isShown(schedule)));
 }
 
@@ -136,7 +129,7 @@ async function perform(
   }: Pick<SchedulesRequest, 'scheduledAtMs' | 'ifIncomplete' | 'cancel'>,
 ): Promise<Pick<ActionReply, 'scheduledAtMs' | 'cancel'>> {
   if (cancel && scheduledAtMs !== undefined) {
-    await schedule.cancelRun?.(scheduledAtMs);
+    await schedule.cancelRun(scheduledAtMs);
     return { scheduledAtMs, cancel };
   }
   const { control } = schedule;

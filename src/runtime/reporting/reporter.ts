@@ -23,7 +23,7 @@ export interface ReporterOptions {
 export type ScheduleLog = (schedule: string, message: string, attempt?: AttemptFields) => void;
 
 /** The log fields of a warning or an error that concerns an attempt of a scheduled run. */
-export const ATTEMPT_FIELDS: HiddenGetter<AttemptFields | undefined> = new HiddenGetter('attempt fields');
+export const ATTEMPT_FIELDS: HiddenGetter<AttemptFields> = new HiddenGetter('attempt fields');
 
 /**
  * Logs leader changes, warnings and errors. A warning or an error that reaches neither a logger nor a

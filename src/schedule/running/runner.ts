@@ -432,7 +432,7 @@ export class Runner implements Task, ActiveRunner {
       this.#sleeper.wake();
     };
     this.#attempt = new Attempt(claim, { schedule, hooks: this.#hooks, onChange });
-    this.#hooks.onActive?.();
+    this.#hooks.onActive();
     this.#attempt.observe(schedule.seen.state);
     if (leader !== null && leader.fencingToken === claim.term && !this.#attempt.isCanceled && !isReplaced)
       this.#attempt.start(leader);

@@ -2,7 +2,6 @@ import type { RaftNode } from '../../node/node.js';
 import type { DatumListener } from '../../node/registry/watchers.js';
 import type { CallLimit } from '../../runtime/call-limit.js';
 import { errorField } from '../../runtime/errors.js';
-import { HANDOVER } from '../../runtime/health/waits.js';
 import { withEntries } from './recent.js';
 import type { State } from './state.js';
 
@@ -61,7 +60,7 @@ export function inRegistry(
     },
     peek() {
       // A leader that is handing over reports no leader, but its data is still current.
-      const holdsLease = node.isLeader() || HANDOVER.of(node) !== undefined;
+      const holdsLease = node.isLeader() || node.internalHandover !== undefined;
       if (node.leader === null && !holdsLease) throw new Error('there is no leader');
       const datum = node.getDatum(key);
       if (datum === null && !holdsLease)

@@ -4,9 +4,9 @@ import {
   type ScheduleContext,
   type ScheduleControl,
   type ScheduleOptions,
+  type ScheduleTarget,
   schedule,
 } from 'raftbeat/schedule';
-import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
 import { A } from '../constants.js';
 import { NodeCluster, type NodeClusterOptions, type Peer } from '../virtual/node-cluster.js';
 import { World } from '../virtual/time.js';
@@ -126,7 +126,7 @@ export class ScheduleCluster extends NodeCluster {
 
 /** Returns the history of the first schedule of a node, group or replica. */
 export function attemptsOn(raft: object): readonly ScheduleAttempt[] {
-  const [first] = SCHEDULING.of(raft).host.schedules.values();
+  const [first] = (raft as ScheduleTarget).internalScheduling.host.schedules.values();
   return first?.attempts() ?? [];
 }
 

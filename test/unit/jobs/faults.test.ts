@@ -152,6 +152,7 @@ describe('a background task, such as a schedule', () => {
   function addTask(owner: FakeOwner, overrides: Partial<Task> = {}) {
     const done = gate();
     const task: Task = {
+      subject: 'a schedule',
       run: () => done.shut,
       update() {},
       close: done.open,

@@ -8,6 +8,7 @@ test.each([
 ])('after a job without retry has failed, %s', async (_, attempt, transfers) => {
   const owner = new FakeOwner();
   void owner.runner.runTask(undefined, () => ({
+    subject: 'a schedule',
     run: () => new Promise(() => {}),
     update() {},
     close() {},

@@ -87,7 +87,7 @@ describe('during a handover', () => {
       owner.elect();
       void owner.runner.runTask(undefined, ({ running }) => {
         running.hold();
-        return { run: () => gate().shut, update() {}, close() {}, fault: () => null };
+        return { subject: 'a schedule', run: () => gate().shut, update() {}, close() {}, fault: () => null };
       });
       void owner.runner.handOver(owner, () => owner.transfer());
       await settle();

@@ -1,7 +1,6 @@
 import type { JobsReport } from 'raftbeat/dashboard';
 import { expect, test } from 'vitest';
 import { describeList, describeSchedule } from '../../../src/cli/schedules/format.js';
-import { OPERATIONS } from '../../../src/runtime/operations/operations.js';
 import { shortError } from '../../../src/runtime/short-error.js';
 import { attemptOf, reportOf, scheduleOf } from '../../support/dashboard/reports.js';
 import { elected, type Instance, KINDS } from '../../support/schedules/service.js';
@@ -10,7 +9,10 @@ const COLORED = '\x1b[31mno such \x1b[1mtable\x1b[22m\x1b[39m';
 const PLAIN = 'no such table';
 
 const reportOn = ({ raft }: Instance) =>
-  OPERATIONS.of(raft).handle({ type: 'schedules' }, { name: 'a test', errors: true }) as Promise<JobsReport>;
+  raft.internalOperations.handle(
+    { type: 'schedules' },
+    { name: 'a test', errors: true },
+  ) as Promise<JobsReport>;
 const failWith = (message: string) => () => Promise.reject(new Error(message));
 
 test.each([

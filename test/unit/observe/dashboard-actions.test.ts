@@ -2,7 +2,6 @@ import { type Dashboard, dashboard } from 'raftbeat/dashboard';
 import type { RaftHost } from 'raftbeat/host';
 import { schedule } from 'raftbeat/schedule';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
 import { A } from '../../support/constants.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
 import { fail, hang, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
@@ -269,12 +268,4 @@ test('a node that has not started shows its schedule, but refuses actions', asyn
   const jobs = dashboard(cluster.node(A), OPEN);
   expect((await call(jobs, 'json&schedule=report')).status).toBe(200);
   expect((await call(jobs, 'action=pause&schedule=report', 'POST')).body.code).toBe('NOT_RUNNING');
-});
-
-test('a schedule from an older copy of the package rejects a cancel, but can be paused', async () => {
-  const { follower, post } = await afterFailure('replicas');
-  Object.assign(SCHEDULING.of(follower.raft).host.schedules.get('report')!, { cancelRun: undefined });
-  const { body } = await post(`action=pause&cancel=1&schedule=NAME&scheduledAt=${iso(40)}`);
-  expect(body).toEqual({ code: 'UNSUPPORTED', message: expect.stringContaining('older copy') });
-  expect((await post('action=pause&schedule=NAME')).status).toBe(200);
 });

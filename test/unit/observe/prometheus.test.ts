@@ -188,15 +188,6 @@ test("a RaftHost's Prometheus metrics show whether every group has a leader", as
   expect(await scraped({ ...HOST, leaderless: 1 })).toContain('raftbeat_leader_known{ip="h:1"} 0');
 });
 
-test.each([
-  ['no `health` field', undefined],
-  ['only the health fields of version 0.2.0', { ok: true, text: 'fine' }],
-])('the Prometheus exporter still works when a node or host reports %s', async (_, health) => {
-  const series = await scraped({ ...HOST, health } as never, { ...LEADER, health } as never);
-  expect(series).toContain('raftbeat_leader{ip="a:1"} 1');
-  expect(series.filter((line) => /job_faults|failures_tolerated/.test(line))).toEqual([]);
-});
-
 test('a lost run is exported if only the stored state, or only the list of faults, has it', async () => {
   const schedules = (HOST.schedules ?? []).map((status) =>
     status.name === 'eu/new' ? status : { ...status, lostRuns: { firstMs: 1, lastMs: 1 } },

@@ -1,11 +1,10 @@
 import type { JobsReport } from 'raftbeat/dashboard';
 import { expect, test } from 'vitest';
 import { describeList, describeSchedule } from '../../../src/cli/schedules/format.js';
-import { OPERATIONS } from '../../../src/runtime/operations/operations.js';
 import { elected, type Instance } from '../../support/schedules/service.js';
 
 const reportOn = ({ raft }: Instance, errors = true) =>
-  OPERATIONS.of(raft).handle({ type: 'schedules' }, { name: 'a test', errors }) as Promise<JobsReport>;
+  raft.internalOperations.handle({ type: 'schedules' }, { name: 'a test', errors }) as Promise<JobsReport>;
 const unreadableOn = async (instance: Instance, errors = true) =>
   (await reportOn(instance, errors)).schedules[0]?.unreadable;
 

@@ -1,6 +1,5 @@
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { expect, test } from 'vitest';
-import { MAY_LEAD } from '../../../src/replicas/may-lead.js';
 import { MemoryRecord } from '../../../src/testing/memory-record.js';
 import { ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
 
@@ -12,7 +11,7 @@ test.each([2, -1, 0.5, '0', false, null])('a replica rejects the priority %j', (
 
 test('only priority 0 keeps a replica from leading', () => {
   const replicas = [0, 1, undefined].map((priority) => new ReplicaCluster().create({ priority }).replica);
-  expect(replicas.map((replica) => MAY_LEAD.of(replica))).toEqual([false, true, true]);
+  expect(replicas.map((replica) => replica.internalHasPriority)).toEqual([false, true, true]);
 });
 
 test('alone, a replica with priority 0 polls once per heartbeat, and elect() waits until the stop', async () => {

@@ -15,11 +15,5 @@ test('an object without the getter is told apart from one that has it', () => {
   const getter = new HiddenGetter<number>('answer');
   const owner = {};
   getter.define(owner, () => 42);
-  expect([owner, {}, undefined].map((target) => getter.isOn(target))).toEqual([true, false, false]);
-});
-
-test('a hidden getter is also available under the key that version 0.3.0 uses', () => {
-  const owner = {};
-  new HiddenGetter<number>('answer').define(owner, () => 42);
-  expect(Reflect.get(owner, Symbol.for('raftbeat: answer'))()).toBe(42);
+  expect([owner, {}, undefined].map((target) => getter.of(target))).toEqual([42, undefined, undefined]);
 });

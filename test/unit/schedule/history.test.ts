@@ -2,7 +2,6 @@ import { RaftNode, type ScheduleAttempt, type Transport } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
-import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
 import { declareOpen } from '../../../src/runtime/open-endpoints.js';
 import { isUnauthenticated } from '../../../src/transports/http/exposure.js';
 import { cleanups } from '../../support/cleanups.js';
@@ -279,8 +278,8 @@ describe.each([HttpTransport, WebSocketTransport])('behind a wrapper of %o,', (I
     const ip = 'history.test:1';
     const node = new RaftNode({ ip, members: [ip], registry: true, transport });
     await node.start();
-    const whileRunning = SCHEDULING.of(node).registry?.isPublic();
+    const whileRunning = node.internalScheduling.registry?.isPublic();
     await node.stop();
-    expect([whileRunning, SCHEDULING.of(node).registry?.isPublic()]).toEqual([isPublic, false]);
+    expect([whileRunning, node.internalScheduling.registry?.isPublic()]).toEqual([isPublic, false]);
   });
 });

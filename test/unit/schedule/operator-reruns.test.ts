@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { delay, fail, iso, type ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
@@ -9,7 +8,7 @@ forbidUnhandledRejections();
 
 /** Asks for a run as the dashboard and the CLI do. */
 function runAgain(cluster: ScheduleCluster, time: string | number) {
-  const hosted = SCHEDULING.of(cluster.node(A)).host.schedules.get('report');
+  const hosted = cluster.node(A).internalScheduling.host.schedules.get('report');
   return cluster.finish(Promise.resolve(hosted?.control.runNow({ scheduledAt: new Date(time) })));
 }
 

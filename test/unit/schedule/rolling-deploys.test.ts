@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
@@ -185,6 +184,6 @@ test('a leader that is handing over does not report the state in its registry as
   const resigned = raft.resign();
   await service.world.advance(100);
   expect(raft.leader).toBeNull();
-  expect(SCHEDULING.of(raft).host.schedules.get('report')?.unreadable?.()).toBeNull();
+  expect(raft.internalScheduling.host.schedules.get('report')?.unreadable?.()).toBeNull();
   await service.finish<unknown>(resigned);
 });

@@ -38,7 +38,7 @@ describe('the link check', () => {
   const start = (ip: string) => new BusEndpoint(transportOf(ip)).start(ip);
 
   function stateOf({ transport }: BusEndpoint): string {
-    const doubt = BUS_LINK.of(transport).doubt(['b']);
+    const doubt = BUS_LINK.of(transport)!.doubt(['b']);
     if (doubt === null) return 'up';
     return doubt.isCutOff ? 'broken' : 'suspect';
   }
@@ -76,11 +76,11 @@ describe('the link check', () => {
     [5_000, 5_000],
   ])('with an election timeout of %d ms, tolerates an outage of %d ms', async (timeoutMs, ms) => {
     const [a] = await startPair();
-    BUS_LINK.of(a.transport).setElectionTimeout(timeoutMs);
+    BUS_LINK.of(a.transport)!.setElectionTimeout(timeoutMs);
     delivers = () => false;
     await a.ask('b', 500);
     expect(stateOf(a)).toBe('suspect');
-    expect(BUS_LINK.of(a.transport).doubt([])?.sentences).toEqual([]);
+    expect(BUS_LINK.of(a.transport)!.doubt([])?.sentences).toEqual([]);
     await advance(ms - 500);
     expect(a.codes).toEqual([]);
     await advance(250);
@@ -118,7 +118,7 @@ describe('the link check', () => {
 
   test('reads no unknown key from a proxy of another transport', () => {
     const get = vi.fn();
-    expect(BUS_LINK.find(new Proxy({}, { get }))).toBeUndefined();
+    expect(BUS_LINK.of(new Proxy({}, { get }))).toBeUndefined();
     expect(get).not.toHaveBeenCalled();
   });
 });
@@ -269,7 +269,7 @@ describe.each(['node', 'host'])('a %s on a bus', (kind) => {
     const request = bus.request.bind(bus);
     bus.request = (to, ...rest) =>
       to === 'b' ? Promise.reject(new RaftError(code, 'the original error')) : request(to, ...rest);
-    vi.spyOn(BUS_LINK.of(bus), 'doubt').mockImplementation((peers) => ({
+    vi.spyOn(BUS_LINK.of(bus)!, 'doubt').mockImplementation((peers) => ({
       isCutOff: false,
       sentences: [`silent: [${peers}]`],
       describeSilence: (ip) => `${ip} may be running`,
