@@ -4,7 +4,7 @@ import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import { connect } from '../shared/connect.js';
-import { addressesOf } from '../shared/dns.js';
+import { systemAddressesOf } from '../shared/dns.js';
 import type { Endpoint } from '../shared/endpoint.js';
 
 /**
@@ -45,6 +45,9 @@ export class PeerAgent extends Agent {
   readonly #destroyed = new AbortController();
   /** The endpoints with a recheck that is pending, or that ended within `RECHECK_INTERVAL_MS`. */
   readonly #rechecked = new Set<string>();
+  /** The sockets that this agent has opened. A library that mocks HTTP answers on others, or on none. */
+  readonly #sockets = new WeakSet<Socket>();
+  readonly #timers = new Set<NodeJS.Timeout>();
 
   /** @param idleMs the keep-alive timeout */
   constructor(tls: ConnectionOptions | null, idleMs: number) {
@@ -58,7 +61,10 @@ export class PeerAgent extends Agent {
   override createConnection(
     options: PeerRequestOptions,
     connected: Attempt['connected'] = () => {},
-  ): undefined {
+  ): Duplex | null | undefined {
+    // nock 14 and msw 2 put their own agent in front of this one, and need a socket at once. Node's socket has no
+    // TLS, so a request that needs TLS must never get it.
+    if (options.agent !== this && this.#tls === null) return super.createConnection(options);
     const { host, port, requestSignal } = options;
     const endpointKey = this.getName({ host, port });
     const abandoned = [...this.#attempts].find(
@@ -68,6 +74,7 @@ export class PeerAgent extends Agent {
     Object.assign(attempt, { requestSignal, connected });
     if (abandoned === undefined) void this.#connect(attempt, { host, port });
     else if (abandoned.socket !== null) this.#handOver(abandoned, abandoned.socket);
+    return undefined;
   }
 
   /**
@@ -77,10 +84,10 @@ export class PeerAgent extends Agent {
    */
   async recheck(socket: Socket, { host, port }: Endpoint): Promise<void> {
     const endpointKey = this.getName({ host, port });
-    if (this.#rechecked.has(endpointKey)) return;
+    if (!this.#sockets.has(socket) || this.#rechecked.has(endpointKey)) return;
     this.#rechecked.add(endpointKey);
     const isKept = isIP(host) === 0 && !(await hasMoved(host, socket));
-    setTimeout(() => this.#rechecked.delete(endpointKey), RECHECK_INTERVAL_MS).unref();
+    this.#after(RECHECK_INTERVAL_MS, () => this.#rechecked.delete(endpointKey));
     if (isKept) return;
     // Remove the socket from the pool at once, or Node could give it to a request before it has closed.
     const close = (): unknown => socket.destroy().emit('agentRemove');
@@ -90,6 +97,7 @@ export class PeerAgent extends Agent {
 
   override destroy(): void {
     this.#destroyed.abort();
+    for (const timer of this.#timers) clearTimeout(timer);
     for (const { socket } of this.#attempts) socket?.destroy();
     super.destroy();
   }
@@ -98,14 +106,25 @@ export class PeerAgent extends Agent {
     this.#attempts.add(attempt);
     try {
       const socket = await connect(endpoint, this.#tls, this.#destroyed.signal);
+      this.#sockets.add(socket);
       attempt.socket = socket;
       socket.once('close', () => this.#attempts.delete(attempt));
       if (!attempt.requestSignal.aborted) this.#handOver(attempt, socket);
-      else setTimeout(() => this.#attempts.has(attempt) && socket.destroy(), UNUSED_MS).unref();
+      else this.#after(UNUSED_MS, () => this.#attempts.has(attempt) && socket.destroy());
     } catch (error) {
       this.#attempts.delete(attempt);
       attempt.connected(error as Error, undefined as never);
     }
+  }
+
+  /** Sets a timer that does not outlive the agent. */
+  #after(ms: number, action: () => void): void {
+    if (this.#destroyed.signal.aborted) return;
+    const timer = setTimeout(() => {
+      this.#timers.delete(timer);
+      action();
+    }, ms);
+    this.#timers.add(timer.unref());
   }
 
   #handOver(attempt: Attempt, socket: Socket): void {
@@ -114,9 +133,12 @@ export class PeerAgent extends Agent {
   }
 }
 
-/** Whether `host` resolves, and no longer to the address that the socket is connected to. */
+/**
+ * Whether `host` resolves, and no longer to the address that the socket is connected to. Only the system resolver
+ * can tell, because a direct query misses the hosts file, and returns only one address family.
+ */
 function hasMoved(host: string, { remoteAddress }: Socket): Promise<boolean> {
-  return addressesOf(host).then(
+  return systemAddressesOf(host).then(
     (addresses) => addresses.every(({ address }) => address !== remoteAddress),
     () => false,
   );

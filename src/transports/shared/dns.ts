@@ -7,7 +7,13 @@ import { candidatesOf, isNoRecords } from '../../discovery/dns-search.js';
 /** How long to wait for the system resolver before also querying DNS directly, in ms. */
 const SLOW_LOOKUP_MS = 1_000;
 
-const pendingLookups = new Map<string, Promise<readonly LookupAddress[]>>();
+interface PendingLookup {
+  readonly system: Promise<readonly LookupAddress[]>;
+  /** The first answer of the system resolver or a direct query, once a caller has asked for it. */
+  first?: Promise<readonly LookupAddress[]>;
+}
+
+const pendingLookups = new Map<string, PendingLookup>();
 
 /**
  * Resolves a host name. By default libuv runs only two `getaddrinfo` calls at a time, and an unanswered call
@@ -22,13 +28,24 @@ const pendingLookups = new Map<string, Promise<readonly LookupAddress[]>>();
  * @throws the system resolver's error
  */
 export function addressesOf(host: string): Promise<readonly LookupAddress[]> {
+  const pending = pendingLookupOf(host);
+  const { system } = pending;
+  pending.first ??= Promise.any([system, queryDnsIfSlow(host, system)]).catch(() => system);
+  return pending.first;
+}
+
+/** Like {@link addressesOf}, but waits for the system resolver however long it takes. */
+export function systemAddressesOf(host: string): Promise<readonly LookupAddress[]> {
+  return pendingLookupOf(host).system;
+}
+
+function pendingLookupOf(host: string): PendingLookup {
   const known = pendingLookups.get(host);
   if (known !== undefined) return known;
-  const systemLookup = lookup(host, { all: true });
-  const found = Promise.any([systemLookup, queryDnsIfSlow(host, systemLookup)]).catch(() => systemLookup);
-  pendingLookups.set(host, found);
-  systemLookup.catch(() => {}).finally(() => pendingLookups.delete(host));
-  return found;
+  const pending = { system: lookup(host, { all: true }) };
+  pendingLookups.set(host, pending);
+  pending.system.catch(() => {}).finally(() => pendingLookups.delete(host));
+  return pending;
 }
 
 async function queryDnsIfSlow(
