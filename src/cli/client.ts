@@ -1,15 +1,24 @@
 import { RaftError } from '../core/errors.js';
 import type { RaftRequest } from '../core/messages.js';
 import { errorField } from '../runtime/errors.js';
-import { HttpClient, RawHttpClient, type RawHttpClientOptions } from '../transports/http/client.js';
+import { AUTH_HEADER, HttpAuth, signableRead } from '../transports/http/auth.js';
+import {
+  HttpClient,
+  type HttpIncoming,
+  RawHttpClient,
+  type RawHttpClientOptions,
+} from '../transports/http/client.js';
 import { describeBlocked } from '../transports/http/client-errors.js';
 import { BODY_LIMIT_BYTES, settingsOf } from '../transports/http/options.js';
+import { CONTENT_TYPE, mediaType } from '../transports/http/wire.js';
+import { AUTH_WINDOW_MS } from '../transports/shared/secret.js';
 import { REMOTE_ERROR_CODES, replyFields } from '../wire/error-reply.js';
 import type { Fields } from '../wire/fields.js';
+import { tryParseJson } from '../wire/parse-json.js';
 import { isReplayRejection } from '../wire/phrases.js';
 import { readView, type View } from '../wire/state-view.js';
 import type { Address } from './address.js';
-import type { ClientOptions } from './options.js';
+import { type ClientOptions, findSecret } from './options.js';
 
 /**
  * The error codes that an admin command can return, including failures of the node's own requests
@@ -32,18 +41,46 @@ export async function fetchView(address: Address, clientOptions: ClientOptions):
   return readView(await fetchState(address, clientOptions));
 }
 
-/** Returns the undecoded `state` reply of a node or host. @throws RaftError if the request fails */
+/**
+ * Returns the undecoded `state` reply of a node or host. It looks for the secret only if the node asks for it, as on a
+ * shared server, so a health check of a node's own port works even if its user may not read the secret file.
+ *
+ * @throws RaftError if the request fails
+ */
 export async function fetchState(address: Address, clientOptions: ClientOptions): Promise<unknown> {
   const client = new RawHttpClient(httpOptions(address, clientOptions));
-  const request = { method: 'GET', path: `${address.path}/state`, headers: {}, body: Buffer.alloc(0) };
+  const path = `${address.path}/state`;
   try {
-    const { status, body } = await withTimeout(address, clientOptions, (signal) =>
-      client.send(address.url, request, signal),
-    );
+    const { status, body } = await withTimeout(address, clientOptions, async (signal) => {
+      const get = (headers = {}): Promise<HttpIncoming> =>
+        client.send(address.url, { method: 'GET', path, headers, body: '' }, signal);
+      const answer = await get();
+      if (refusalIn(answer) === null) return answer;
+      const signed = await get({ [AUTH_HEADER]: signRead(path, clientOptions) });
+      const refusal = refusalIn(signed);
+      if (refusal === null) return signed;
+      throw new RaftError('UNAUTHORIZED', `the node rejected the signed request: ${refusal}`);
+    });
     return parse(address, status, body);
   } finally {
     client.close();
   }
+}
+
+/** Returns the reason if a node, and not a sign-in check in front of it, has demanded authentication. */
+function refusalIn({ message, status, body }: HttpIncoming): string | null {
+  if (status !== 401 || mediaType(message) !== CONTENT_TYPE) return null;
+  return String(Object(tryParseJson(body.toString())).message).slice(0, 200);
+}
+
+/** @throws RaftError `UNAUTHORIZED` without a secret */
+function signRead(path: string, { secret, secretFile }: ClientOptions): string {
+  const secrets = secret ?? findSecret(secretFile);
+  if (secrets !== undefined) return new HttpAuth(secrets, AUTH_WINDOW_MS).sign(signableRead(path)).header;
+  throw new RaftError(
+    'UNAUTHORIZED',
+    "the node shares its application's server, so it shows its state only with the cluster's secret; set RAFTBEAT_SECRET or pass --secret-file",
+  );
 }
 
 /**

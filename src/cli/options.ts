@@ -3,6 +3,7 @@ import type { SecureContextOptions } from 'node:tls';
 import { MAX_MS } from '../core/timing.js';
 import { secretWarnings } from '../env/mistakes.js';
 import { readSecretFile, readSecrets, secretVariables } from '../env/parse.js';
+import { isEmpty } from '../transports/http/credentials.js';
 import { usageError } from './command.js';
 
 /** The `parseArgs` options shared by all commands that contact a node. */
@@ -27,6 +28,8 @@ export interface ClientOptions {
   readonly bodyLimitBytes?: number;
   /** The cluster's secrets. The first secret signs admin commands. */
   readonly secret?: readonly string[] | undefined;
+  /** Without `secret`, the file that holds it if a node demands a signed read. @default the environment */
+  readonly secretFile?: string | undefined;
 }
 
 /** @throws RaftError `BAD_OPTION` */
@@ -35,15 +38,16 @@ export function readClientOptions({
   ca,
   cert,
   key,
+  'secret-file': secretFile,
 }: Readonly<Record<string, unknown>>): ClientOptions {
   const timeoutMs = Number(timeout);
   if (!Number.isSafeInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_MS)
     throw usageError(`--timeout must be an integer from 1 to ${MAX_MS}, got '${timeout}'`);
   const files = Object.entries({ ca, cert, key }).filter(([, path]) => path !== undefined);
-  return {
-    timeoutMs,
-    tls: Object.fromEntries(files.map(([name, path]) => [name, read(name, String(path))])),
-  };
+  const tls = Object.fromEntries(files.map(([name, path]) => [name, read(name, String(path))]));
+  if (isEmpty(tls['ca']))
+    throw usageError('--ca: the file is empty, so Node could trust every public certificate');
+  return { timeoutMs, tls, secretFile: secretFile as string | undefined };
 }
 
 /** Reads the file passed to `--<name>`. @throws RaftError `BAD_OPTION` */
@@ -72,9 +76,14 @@ export function readAdminOptions(values: Readonly<Record<string, unknown>>): Cli
  * @throws RaftError `BAD_OPTION`
  */
 export function readSecret(file: string | undefined): readonly string[] | undefined {
-  const secrets = file === undefined ? readSecrets(process.env) : [readSecretFile('--secret-file', file)];
+  const secrets = findSecret(file);
   const [source = ''] = file === undefined ? secretVariables(process.env) : ['--secret-file'];
   for (const { message } of secretWarnings(source, secrets ?? []))
     console.error(`raftbeat: warning: ${message}`);
   return secrets;
+}
+
+/** Like {@link readSecret}, but prints no warning. */
+export function findSecret(file: string | undefined): readonly string[] | undefined {
+  return file === undefined ? readSecrets(process.env) : [readSecretFile('--secret-file', file)];
 }

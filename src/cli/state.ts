@@ -12,11 +12,18 @@ import { type Address, readAddress, rejectCredentials } from './address.js';
 import { fetchState } from './client.js';
 import { type Command, usageError } from './command.js';
 import { describeTroubledJobs, troubledJobsOf } from './job-faults.js';
-import { CLIENT_FLAGS, CLIENT_HELP, type ClientOptions, readClientOptions } from './options.js';
+import {
+  CLIENT_FLAGS,
+  CLIENT_HELP,
+  type ClientOptions,
+  readClientOptions,
+  SECRET_FILE_HELP,
+} from './options.js';
 import { tableOf } from './table.js';
 
 const OPTIONS = {
   ...CLIENT_FLAGS,
+  'secret-file': { type: 'string' },
   voters: { type: 'boolean', default: false },
   strict: { type: 'boolean', default: false },
   local: { type: 'boolean', default: false },
@@ -29,11 +36,13 @@ export const state: Command = {
   summary: 'Shows the leader, the state of each member, and how many more failures the cluster tolerates.',
   details: `URL is the address of any member, such as 127.0.0.1:7001; separate several with spaces or commas. Add the scheme for https,
 and the transport's path if it is not /raft. The other members are queried too if their ids are addresses; otherwise pass every URL.
+A node that shares its application's server answers only with the cluster's secret, if it has one.
 
   --voters          the deploy gate: succeed only when there is a leader and every voter can vote and has finished its startup
                     wait; on hosts of groups, ignores and prints the groups that a release adds or drops
   --strict          with --voters: also fail if a voter that may lead cannot call its peers
   --local           query and judge only the given URLs: succeed if they respond and agree on a leader
+${SECRET_FILE_HELP}
 ${CLIENT_HELP}
 
 Exit codes: 0: all members respond and agree on one leader, or the flag's condition holds; 1: otherwise; 2: usage error.`,

@@ -6,7 +6,7 @@ import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { Transport } from '../runtime/transport.js';
 import { admitsAnyone, isUnauthenticated } from '../transports/http/exposure.js';
 import { HttpTransport } from '../transports/http/http.js';
-import { ignoredBindWarnings } from '../transports/http/mistakes.js';
+import { checkBind } from '../transports/http/mistakes.js';
 import type { HttpTransportOptions } from '../transports/http/options.js';
 import { type Endpoint, isLoopback } from '../transports/shared/endpoint.js';
 import { GOOD_SECRET, refuseUnauthenticated, refuseUnexpanded } from '../transports/shared/secret.js';
@@ -36,7 +36,9 @@ export function newTransport(
     ? []
     : members.map((id) => toEndpoint(given.members ? 'members' : 'RAFTBEAT_MEMBERS', id));
   const own = isMapped ? null : toEndpoint(given.ip === undefined ? 'RAFTBEAT_ADDRESS' : 'ip', ip);
-  const warnings: RaftWarning[] = [...ignoredBindWarnings(http.bind)];
+  // Merging it with RAFTBEAT_BIND would hide a value that is not an object from the transport.
+  checkBind(http.bind);
+  const warnings: RaftWarning[] = [];
   const options: { -readonly [Key in keyof HttpTransportOptions]: HttpTransportOptions[Key] } = { ...http };
 
   const bind = readVariable(env, 'RAFTBEAT_BIND');

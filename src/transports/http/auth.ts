@@ -16,6 +16,14 @@ export interface Signable {
   readonly body: Buffer | string;
 }
 
+/**
+ * What the signature of a `GET` covers. It names no recipient, because a client learns a node's id only from the
+ * reply. A read changes nothing, so a copy that reaches another node does no harm that eavesdropping would not.
+ */
+export function signableRead(path: string): Signable {
+  return { method: 'GET', path, to: '', body: '' };
+}
+
 /** A request's auth header, and the request's digest, which the reply's signature must cover. */
 export interface Signature {
   readonly header: string;

@@ -9,6 +9,7 @@ import type { Receive, RequestOptions, Transport } from '../../runtime/transport
 import { checkEndpoint } from '../shared/endpoint.js';
 import { refuseUnauthenticated } from '../shared/secret.js';
 import {
+  type BaseHandler,
   closeAfter,
   jsonResponse,
   NOT_RUNNING,
@@ -26,7 +27,7 @@ import {
   isUnauthenticated,
   noAuthentication,
 } from './exposure.js';
-import { checkResponse, optionWarnings } from './mistakes.js';
+import { checkResponse } from './mistakes.js';
 import {
   BODY_LIMIT_BYTES,
   type HttpSettings,
@@ -48,8 +49,7 @@ export interface HttpParts {
     close(): void;
   };
   readonly inbound: {
-    /** Serves a request. `type` is its path without the transport's prefix. */
-    serve(req: IncomingMessage, res: ServerResponse, type: string): Promise<void>;
+    readonly serve: BaseHandler['serve'];
     /** Accepts an upgrade at `{path}/link`. */
     readonly upgrade?: (...args: Parameters<UpgradeHandler>) => void;
     close(): Promise<void>;
@@ -100,7 +100,9 @@ export abstract class BaseHttpTransport implements Transport {
    * - Fastify: `transport.handler(request.raw, reply.raw, done)` in an `onRequest` hook
    * - `node:http`: `createServer(transport.handler)`
    */
-  readonly handler: RequestHandler = (req, res, next) => {
+  readonly handler: RequestHandler = (req, res, next) => this.#route(req, res, next, true);
+
+  #route(req: IncomingMessage, res: ServerResponse, next: (() => void) | undefined, isShared: boolean): void {
     const type = this.#typeOf(req);
     if (type === null) this.#running?.onOtherRequest?.(pathnameOf(req), res);
     if (type === null && next !== undefined) return void next();
@@ -113,8 +115,8 @@ export abstract class BaseHttpTransport implements Transport {
     } else if (this.#running === null) {
       closeAfter(res);
       send(res, jsonResponse(NOT_RUNNING));
-    } else void this.#running.inbound.serve(req, res, type);
-  };
+    } else void this.#running.inbound.serve(req, res, type, isShared);
+  }
 
   /** @internal Accepts upgrades at `{path}/link`. */
   protected readonly acceptLink: UpgradeHandler = (req, socket, head) => {
@@ -165,7 +167,6 @@ export abstract class BaseHttpTransport implements Transport {
   ): Promise<void> {
     if (this.#running !== null)
       throw new RaftError('INVALID_STATE', 'transport is already in use; create one per node');
-    for (const warning of optionWarnings(this.#options)) warn(warning);
     this.#reloader ??= TlsReloader.of(this.#options.tls);
     const tls = this.#reloader?.options ?? this.#options.tls;
     const settings = { ...settingsOf(this.#options), ...(tls && { tls }) };
@@ -174,7 +175,10 @@ export abstract class BaseHttpTransport implements Transport {
     const onListening = (server: Server): void => this.#warnIfExposed(exposedAddressOfServer(server));
     const { maxHeaderSize } = parts;
     const owns = (req: IncomingMessage): boolean => this.#typeOf(req) !== null;
-    const mounted = { path: this.path, owns, handler: this.handler, upgrade, onListening, maxHeaderSize };
+    // The application may mount `this.handler` even though the transport has a server of its own.
+    const onOwnPort: RequestHandler = (req, res) => this.#route(req, res, undefined, false);
+    const handler = this.#options.server === undefined ? onOwnPort : this.handler;
+    const mounted = { path: this.path, owns, handler, upgrade, onListening, maxHeaderSize };
     const running = {
       ...parts,
       warn,

@@ -1,9 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { TLSSocket } from 'node:tls';
 import { RaftError, textOf } from '../../core/errors.js';
 import { isSameNodeId } from '../../core/node-id.js';
 import type { Receive } from '../../runtime/transport.js';
 import { misdirectedText } from '../../wire/phrases.js';
-import { AUTH_HEADER, type HttpAuth } from './auth.js';
+import { AUTH_HEADER, type HttpAuth, signableRead } from './auth.js';
 import { BaseHandler, type HttpReply, jsonResponse, remoteAddressOf } from './base-handler.js';
 import type { HttpSettings } from './options.js';
 import { StatusPage } from './page.js';
@@ -18,7 +19,7 @@ import {
 } from './wire.js';
 
 /**
- * The limit on concurrent `GET` requests, which are unauthenticated but share a queue with peer
+ * The limit on concurrent `GET` requests, which may be unauthenticated but share a queue with peer
  * traffic.
  */
 const MAX_GETS = 100;
@@ -65,6 +66,7 @@ export class HttpHandler extends BaseHandler {
     req: IncomingMessage,
     res: ServerResponse,
     type: string,
+    isShared: boolean,
   ): HttpReply | Promise<HttpReply | null> {
     const { method = '' } = req;
     const page = this.#page !== null && Object.hasOwn(this.#page.methods, type) ? this.#page : null;
@@ -79,6 +81,9 @@ export class HttpHandler extends BaseHandler {
       );
     }
     if (type === LEADER_CHECK) return this.#checkLeader(req);
+    // A peer's POST is verified with its body, and a page with a token checks that token.
+    const hasOwnCheck = page === null ? method === 'POST' : this.#options.ui?.token !== null;
+    if (isShared && !hasOwnCheck) this.#authenticateRead(req, type);
     if (page !== null) return page.answer(req, res, type);
     return method === 'POST' ? this.#post(req, res, type) : this.#get(req, type);
   }
@@ -102,6 +107,30 @@ export class HttpHandler extends BaseHandler {
     const reply = await this.#options.receive({ type: 'metrics' }, remoteAddressOf(req.socket));
     const isLeader = 'isLeader' in reply && reply.isLeader;
     return { status: isLeader ? 200 : 503, type: 'application/json', body: JSON.stringify({ isLeader }) };
+  }
+
+  /**
+   * Keeps the members' addresses and the names of jobs from the visitors of the application's server.
+   *
+   * @throws RaftError `UNAUTHORIZED` unless the client has signed the request or has a verified certificate
+   */
+  #authenticateRead({ headers, socket }: IncomingMessage, type: string): void {
+    const { auth, path } = this.#options;
+    if (auth === null || (socket as Partial<TLSSocket>).authorized === true) return;
+    const header = headers[AUTH_HEADER];
+    if (header === undefined) {
+      const remedy = Object.hasOwn(ROUTES, type)
+        ? "run `raftbeat state` with the cluster's secret"
+        : "give the transport's ui option a token";
+      throw new RaftError(
+        'UNAUTHORIZED',
+        `on a shared server, only ${path}/${LEADER_CHECK} is public; ${remedy}`,
+      );
+    }
+    const verified = auth.verify(signableRead(`${path}/${type}`), String(header));
+    if (verified === null)
+      throw new RaftError('UNAUTHORIZED', "the request is not signed with this node's secret");
+    auth.admit(verified);
   }
 
   async #get(req: IncomingMessage, type: string): Promise<HttpReply> {

@@ -1,59 +1,47 @@
-// Diagnoses ways to set up the transport that are probably unintended. Working programs may rely on the options'
-// effects, so they only get a warning.
+// Rejects ways to set up the transport that Node would accept, with an effect that nobody intends.
 import type { ServerResponse } from 'node:http';
-import { RaftError } from '../../core/errors.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
+import { checkOption, RaftError } from '../../core/errors.js';
 import { hasMethods } from '../../runtime/options/options.js';
 import { isEmpty } from './credentials.js';
-import type { HttpTlsOptions, HttpTransportOptions } from './options.js';
+import type { HttpTransportOptions } from './options.js';
 
 const IF_UNDEFINED = { host: 'all interfaces', port: 'a random port' } as const;
 
-export function optionWarnings({ bind, server, tls }: HttpTransportOptions): readonly RaftWarning[] {
-  return [
-    ...ignoredBindWarnings(bind),
-    ...undefinedBindWarnings(bind),
-    ...serverWarnings(server),
-    ...emptyCaWarnings(tls),
-    ...reloadWarnings(tls),
-  ];
+/** @throws RaftError `BAD_OPTION` */
+export function checkMistakes({ bind, server, tls }: HttpTransportOptions): void {
+  checkBind(bind);
+  checkOption(
+    'server',
+    !hasMethods(server, 'use') || hasMethods(server, 'address'),
+    'the server that app.listen() or http.createServer() returns, but got an Express or Koa application',
+  );
+  checkOption(
+    'tls.ca',
+    !isEmpty(tls?.ca),
+    "the contents of your cluster's CA file, but it is empty, so Node could trust every public certificate",
+  );
+  checkOption(
+    'tls.reloadCallback',
+    !tls?.reloadCallback || typeof tls.reloadCallback === 'function',
+    'a function; pass the function itself, without calling it',
+  );
 }
 
-export function ignoredBindWarnings(bind: unknown): readonly RaftWarning[] {
-  if (!bind || typeof bind === 'object') return [];
-  const message = `bind is ignored, because it is a ${typeof bind}. Pass an object, such as { port: 7002 } or { host: '127.0.0.1' }`;
-  return [{ code: 'UNKNOWN_OPTION', message }];
-}
-
-function undefinedBindWarnings(bind: HttpTransportOptions['bind']): readonly RaftWarning[] {
+/** @throws RaftError `BAD_OPTION` */
+export function checkBind(bind: HttpTransportOptions['bind']): void {
+  checkOption(
+    'bind',
+    !bind || typeof bind === 'object',
+    "an object, such as { port: 7002 } or { host: '127.0.0.1' }",
+    bind,
+  );
   const given = { ...bind };
-  return (['host', 'port'] as const)
-    .filter((field) => field in given && given[field] === undefined)
-    .map((field) => ({
-      code: 'SUSPICIOUS_VALUE',
-      message: `bind.${field} is undefined, so this node listens on ${IF_UNDEFINED[field]}, whatever its address and RAFTBEAT_BIND say. Give the field a value, or omit it`,
-    }));
-}
-
-function serverWarnings(server: unknown): readonly RaftWarning[] {
-  if (!hasMethods(server, 'use') || hasMethods(server, 'address')) return [];
-  const message =
-    'server is an Express or Koa application instead of an http.Server, so it passes no requests to this node. Pass the server that app.listen() or http.createServer() returns';
-  return [{ code: 'SUSPICIOUS_VALUE', message }];
-}
-
-function emptyCaWarnings(tls: HttpTlsOptions | undefined): readonly RaftWarning[] {
-  if (tls?.requestCert !== true || !isEmpty(tls.ca)) return [];
-  const message =
-    "tls.ca is empty, so Node trusts either no peer or all of its default CAs. In the second case, anyone with a public certificate can act as a cluster member. Pass the contents of your cluster's CA file";
-  return [{ code: 'SUSPICIOUS_VALUE', message }];
-}
-
-function reloadWarnings(tls: HttpTlsOptions | undefined): readonly RaftWarning[] {
-  if (!tls?.reloadCallback || typeof tls.reloadCallback === 'function') return [];
-  const message =
-    'tls.reloadCallback is not a function, so this node never reloads its certificate. Pass the function itself, without calling it';
-  return [{ code: 'SUSPICIOUS_VALUE', message }];
+  for (const field of ['host', 'port'] as const)
+    checkOption(
+      `bind.${field}`,
+      !(field in given) || given[field] !== undefined,
+      `a value, but it is undefined, so the node would listen on ${IF_UNDEFINED[field]}. Omit the field to use the node's address`,
+    );
 }
 
 /** @throws RaftError `BAD_OPTION` if a framework has called the handler with arguments of its own */

@@ -6,6 +6,7 @@ import { isSendableToken } from '../../observe/dashboard/token.js';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import { AUTH_WINDOW_MS, checkSecretOptions, checkUnauthenticated, secretsOf } from '../shared/secret.js';
 import { HttpAuth } from './auth.js';
+import { checkMistakes } from './mistakes.js';
 
 export const BODY_LIMIT_BYTES = 1_048_576;
 
@@ -22,7 +23,7 @@ export interface HttpTransportOptions {
    * An existing server to share; it need not be listening yet. The transport wraps the server's `emit` to
    * intercept requests under `path`, and passes all other requests to your listeners. It never closes the
    * server. Keep the server's `keepAliveTimeout` (5 s by default) above `heartbeatMs`, so that connections
-   * stay open between heartbeats.
+   * stay open between heartbeats. With a `secret`, only `{path}/is-leader` answers without authentication.
    *
    * After `stop()`, requests under `path` reach your listeners with `Connection: close` set on the response, and
    * peers' upgrades are closed unless you answer within 1 s, so that `server.close()` can finish.
@@ -68,11 +69,10 @@ export interface HttpTransportOptions {
    * secret in the list. To rotate a secret without downtime, deploy `[old, new]`, then `[new, old]`, then
    * `[new]`, finishing each rollout before you begin the next.
    *
-   * Without a secret, anyone who can reach the port can act as a member. A secret does not protect the
-   * read-only `GET` endpoints, except for the status page (`ui`). These endpoints reveal the members and the
-   * leader. To protect them, or to encrypt traffic, use `tls` with `requestCert`.
+   * On the transport's own port, the read-only `GET` endpoints need no secret, and reveal the members and the
+   * names of failing jobs. To protect them, or to encrypt traffic, use `tls` with `requestCert`.
    *
-   * @default none
+   * @default none, which needs client certificates, `unauthenticated`, or `NODE_ENV` `development` or `test`
    */
   readonly secret?: string | readonly string[];
 
@@ -97,7 +97,8 @@ export interface HttpTransportOptions {
 
   /**
    * Whether to serve the status page at `GET {path}/ui`. To restrict access, pass a `token` of at
-   * least 16 characters; clients then send it as `Authorization: Bearer ...` or `?token=...`.
+   * least 16 characters; clients then send it as `Authorization: Bearer ...` or `?token=...`. A shared
+   * server or a mounted handler with a `secret` serves the page only with a token.
    *
    * With a token, `errors: true` shows the errors of jobs, and `controls: true` lets clients run, pause and
    * resume schedules. `errors` defaults to `controls`. With controls, `?token=...` is not accepted.
@@ -220,6 +221,7 @@ function uiSettingsOf({
 export function validate(options: HttpTransportOptions): void {
   const { path, listen, bind, secret, server, tls, address, ...others } = options;
   const { unauthenticated, remoteOrders, ui, authWindowMs, bodyLimitBytes, ...unknown } = others;
+  checkMistakes(options);
   const { host, port, ...unknownOfBind } = bind ?? {};
   checkUnknownOptions('transport', unknown, { secret, tls, remoteOrders });
   checkUnknownOptions('bind', unknownOfBind);

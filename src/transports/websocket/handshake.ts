@@ -70,13 +70,14 @@ export class Handshake {
     const to = decodeHeader(request.headers, TO_HEADER);
     if (peer === null || to === null)
       throw new RaftError('BAD_REQUEST', 'handshake is missing the sender or recipient header');
+    // Verify first, because the rejection of a misdirected request reveals this node's address.
+    const given = String(request.headers[AUTH_HEADER] ?? '');
+    const verified = this.#auth?.verify(signable(this.#path, to, peer), given);
+    if (verified === null) throw new RaftError('UNAUTHORIZED', 'the request is not signed with the secret');
     const { ip } = this.#local;
     if (!isSameNodeId(to, ip)) throw new RaftError('UNKNOWN_PEER', misdirectedText(to, ip), { ip });
     const headers = identityHeaders(this.#local);
-    if (this.#auth === null) return { peer, signer: null, headers };
-    const given = String(request.headers[AUTH_HEADER] ?? '');
-    const verified = this.#auth.verify(signable(this.#path, to, peer), given);
-    if (verified === null) throw new RaftError('UNAUTHORIZED', 'the request is not signed with the secret');
+    if (this.#auth === null || verified === undefined) return { peer, signer: null, headers };
     this.#auth.admit(verified);
     const signature = this.#auth.signReply(
       verified.digest,

@@ -101,7 +101,7 @@ export class WebSocketTransport extends BaseHttpTransport {
     return {
       client: links,
       inbound: {
-        serve: (req, res, type) => http.serve(req, res, type),
+        serve: (...args) => http.serve(...args),
         upgrade: (...args) => {
           if (links.isFull) rejectUpgrade(args[1], { code: 'BUSY', message: 'too many connections' });
           else accept(linking, args, (...accepted) => links.add(linkOf(false, ...accepted)));
