@@ -1,4 +1,5 @@
 // Fits the histories of all schedules in a shared record into a number of bytes.
+import { byteLength } from '../../wire/byte-length.js';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
 import { rankAttempts } from './history-ranking.js';
 import { recentOf, withEntries } from './recent.js';
@@ -8,10 +9,6 @@ import type { State } from './state.js';
 export const HISTORY_BYTES: number = 32 * 1_024;
 
 const FIELD_BYTES = ',"recent":[]'.length;
-
-const encoder = new TextEncoder();
-
-export const byteLength = (text: string): number => encoder.encode(text).length;
 
 /**
  * Returns `states` with at most `budgetBytes` of history. Entries are evicted by rank, and within a rank

@@ -1,8 +1,10 @@
 // The JSON document in which a shared record holds the states of its schedules.
+
 import { RaftError } from '../../core/errors.js';
 import { errorField } from '../../runtime/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
-import { byteLength, fitHistory, HISTORY_BYTES } from './history-budget.js';
+import { byteLength } from '../../wire/byte-length.js';
+import { fitHistory, HISTORY_BYTES } from './history-budget.js';
 import { recentOf, withEntries } from './recent.js';
 import { checkVersion, FORMAT_VERSION, type State } from './state.js';
 
