@@ -41,7 +41,7 @@ export type { EnvOptions } from './options.js';
  *
  * const raft = fromEnv({ logger: console });
  * await raft.start();
- * await raft.whileLeader(() => console.log('this node is the leader'), { retry: true });
+ * await raft.whileLeader(() => console.log('this node is the leader'));
  * ```
  */
 export function fromEnv(options: EnvOptions = {}): RaftNode {

@@ -121,7 +121,7 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
    * rejoins as soon as it has left. A mere lookup with `RaftHost.group` from the group's own jobs or
    * listeners does not cause a rejoin. Idempotent.
    *
-   * A scheduled run that has `runLeaseMs` continues, and only `RaftHost.stop` waits for it.
+   * A scheduled run that has a run lease continues, and only `RaftHost.stop` waits for it.
    *
    * If a job calls this method, the handover does not wait for that job, even if the job does not await the
    * call. The call should therefore be the job's last step.

@@ -94,7 +94,7 @@ export interface GroupOptions {
  *   stopOnSignals: true,
  * });
  * await host.start();
- * await host.group('eu').whileLeader(() => console.log('this host leads eu'), { retry: true });
+ * await host.group('eu').whileLeader(() => console.log('this host leads eu'));
  * ```
  */
 export class RaftHost extends Emitter<RaftHostEvents> {
@@ -211,7 +211,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    * and transfers every group that it leads. Pending `whileLeader` and `waitForLeader` calls then settle, and
    * the transport and store are closed.
    *
-   * It then waits for any scheduled run that has `runLeaseMs`, and for its stored result.
+   * It then waits for any scheduled run that has a run lease, and for its stored result.
    *
    * Idempotent, and safe to call before `start`. If you call `start` during the shutdown, it waits for the
    * shutdown to finish.

@@ -150,7 +150,7 @@ export interface CommonMetrics {
   readonly saves: SaveMetrics;
   /** The schedules registered with `raftbeat/schedule`; absent if there are none. */
   readonly schedules?: readonly ScheduleStatus[];
-  /** The number of attempts with `runLeaseMs` that are running in this process; absent if there are none. */
+  /** The number of attempts with a run lease that are running in this process; absent if there are none. */
   readonly leasedRuns?: number;
   /** The first 100 `whileLeader` jobs of this node or host; absent if there are none. */
   readonly jobs?: readonly JobStatus[];
@@ -323,7 +323,7 @@ export interface JobStatus {
  */
 export interface JobFault {
   /**
-   * - `failed`: a job threw without `retry`, or a schedule has lost a run.
+   * - `failed`: a job threw with `retry: false`, or a schedule has lost a run.
    * - `retrying`: a job threw and will be retried, or a scheduled run is late or waits for a retry.
    * - `hung`: a job did not end after its signal was aborted.
    *

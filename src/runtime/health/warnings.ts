@@ -77,7 +77,7 @@ export interface RaftWarning {
    * - `START_DELAYED`: a pm2 worker or a development node is waiting for another process to release its store
    *   or port.
    * - `STOP_DELAYED`: `stop()` is waiting for the transport's `stop()`, for the store, or for a scheduled run
-   *   that has `runLeaseMs` to end or store its result. With a logger, the wait for its end is logged as information instead.
+   *   that has a run lease to end or store its result. With a logger, the wait for its end is logged as information instead.
    * - `STRANGER`: a node that is not in the member list is sending requests, or another elector holds a
    *   replica's Kubernetes Lease.
    * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an

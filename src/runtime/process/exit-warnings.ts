@@ -16,7 +16,7 @@ const EXIT_REMEDY =
 
 const EXIT_DURING_HANDOVER = `EXIT_DURING_HANDOVER: the process exited while a handover was waiting for a whileLeader job. The job was cut short, and failover will take an election timeout. ${EXIT_REMEDY}`;
 
-const EXIT_DURING_RUN = `EXIT_DURING_HANDOVER: the process exited while stop() was waiting for a scheduled run that has runLeaseMs. The run was cut short, and can be retried only after runLeaseMs. ${EXIT_REMEDY}`;
+const EXIT_DURING_RUN = `EXIT_DURING_HANDOVER: the process exited while stop() was waiting for a scheduled run that has a run lease. The run was cut short, and can be retried only after runLeaseMs. ${EXIT_REMEDY}`;
 
 const PRIMARY_EXITED =
   'PRIMARY_EXITED: the node:cluster primary has exited, or process.disconnect() has closed the channel to it, so Node.js ended this worker without a graceful shutdown. Any running job was cut short, and if this worker was the leader, failover will take an election timeout. Make the primary pass SIGTERM and SIGINT on to its workers, and wait for them to exit (see shutdown.md)';
@@ -26,7 +26,7 @@ export function warnOnExit(name: string): () => void {
   return watch({ name, warning: () => EXIT_DURING_HANDOVER });
 }
 
-/** Does the same for a stop that waits for a run with `runLeaseMs`, for as long as `isWaiting` returns true. */
+/** Does the same for a stop that waits for a run with a run lease, for as long as `isWaiting` returns true. */
 export function warnOfLeasedRun(name: string, isWaiting: () => boolean): () => void {
   return watch({ name, warning: () => (isWaiting() ? EXIT_DURING_RUN : null) });
 }
