@@ -1,5 +1,4 @@
-import { lchownSync, readdirSync, type Stats, statSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { type Stats, statSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { MEMBERS_KEY } from '../core/registry/members.js';
 import { recoverGroups } from '../host/recover-groups.js';
@@ -34,10 +33,7 @@ Exit codes: 0: the store was recovered; 1: recovery failed; 2: usage error.`,
       throw usageError('recover: expected a node id and the path of its store');
     const path = resolveStorePath(given);
     const hasGroups = statOf(path).isDirectory();
-    const file = hasGroups ? new FileGroupStore(path).path : path;
-    const owner = statOf(file);
-    const recovered = hasGroups ? recoverGroupStore(ip, path) : recoverNodeStore(ip, path);
-    const [text, result] = await recovered.finally(() => restoreOwner(file, owner));
+    const [text, result] = await (hasGroups ? recoverGroupStore(ip, path) : recoverNodeStore(ip, path));
     console.log(values.json ? JSON.stringify({ ip, ...result }) : `recovered ${ip} ${text}`);
     return 0;
   },
@@ -54,7 +50,10 @@ async function recoverNodeStore(ip: string, path: string): Promise<Recovered> {
 }
 
 async function recoverGroupStore(ip: string, path: string): Promise<Recovered> {
-  const { size } = await recoverGroups(new FileGroupStore(path), ip);
+  const store = new FileGroupStore(path);
+  // Opening the store would create its log in any directory.
+  statOf(store.path);
+  const { size } = await recoverGroups(store, ip);
   return [`with ${size} groups`, { groups: size }];
 }
 
@@ -64,14 +63,4 @@ function statOf(path: string): Stats {
   } catch (cause) {
     throw usageError(`recover: ${(cause as Error).message}`);
   }
-}
-
-/**
- * If the command runs as root, changes the owner of the store's files back to the service user. Symlinks are
- * not followed, because the service user could have planted them.
- */
-function restoreOwner(path: string, { uid, gid }: Stats): void {
-  if (process.geteuid?.() !== 0) return;
-  const own = (name: string): boolean => name === basename(path) || name.startsWith(`${basename(path)}.`);
-  for (const name of readdirSync(dirname(path)).filter(own)) lchownSync(join(dirname(path), name), uid, gid);
 }

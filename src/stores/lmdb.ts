@@ -1,7 +1,7 @@
 /** @module raftbeat/lmdb */
 
 import { createHash } from 'node:crypto';
-import { access, writeFile } from 'node:fs/promises';
+import { access, chmod, writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { dirname } from 'node:path';
 import { setTimeout as delay, setImmediate as yieldToEventLoop } from 'node:timers/promises';
@@ -22,6 +22,7 @@ import { checkChanges, type OwnChanges } from '../runtime/store/registry-state.j
 import type { RaftStore, Stored } from '../runtime/store/store.js';
 import { checkFormat, corrupt, earlierWriteFailed, readFileOrNull, rm, syncDirectory } from './file/files.js';
 import { LockedPath } from './locked-path.js';
+import { FILE_MODE } from './permissions.js';
 import { checkOwner, isStoredState, stateOf } from './stored-state.js';
 
 const FORMAT = 1;
@@ -35,6 +36,17 @@ const COMMIT_ERROR_WAIT_MS = 1_000;
 /** The disk space that is enough for an empty database and LMDB's own lock file. */
 const INITIAL_BYTES = 256 * 1024;
 const MAGIC = { at: 24, bytes: Buffer.from([0xde, 0xc0, 0xef, 0xbe]) };
+
+const DATABASE_OPTIONS = {
+  noSubdir: true,
+  encoding: 'string',
+  permissionsMode: FILE_MODE,
+  // With `overlappingSync`, a commit would resolve before it is durable.
+  overlappingSync: false,
+  // With `eventTurnBatching`, lmdb creates an internal promise, and a failed commit would become an unhandled
+  // rejection.
+  eventTurnBatching: false,
+} as const;
 
 /** The store's metadata record. */
 interface Head extends StoredState {
@@ -61,7 +73,7 @@ interface Opened {
 
 /**
  * Stores a node's term, vote and registry data in a dedicated LMDB file. Requires the `lmdb` package. Each
- * save is one durable transaction. Locking works as in `FileStore`.
+ * save is one durable transaction. Locking and file modes work as in `FileStore`.
  *
  * LMDB survives crashes but has no checksums, and a corrupt file can crash the process. It also reads through
  * a memory map, so a stalled volume can block the event loop. Use it on local disks only, or use `FileStore`.
@@ -134,17 +146,12 @@ export class LmdbStore implements RaftStore {
 
   async #load(ip: string): Promise<readonly [Opened, Stored | null]> {
     await checkMagicNumber(this.path);
-    await checkSpaceToCreate(this.path);
-    // With `overlappingSync`, a commit would resolve before it is durable.
-    const root = openDatabase<string, string>(this.path, {
-      noSubdir: true,
-      encoding: 'string',
-      overlappingSync: false,
-      // With `eventTurnBatching`, lmdb creates an internal promise, and a failed commit would become an
-      // unhandled rejection.
-      eventTurnBatching: false,
-    });
+    const newFiles = await missingFiles([this.path, `${this.path}-lock`]);
+    if (newFiles.length > 0) await checkSpaceToCreate(this.path);
+    const root = openDatabase<string, string>(this.path, DATABASE_OPTIONS);
     try {
+      // Some supported versions of lmdb ignore `permissionsMode`, and some file systems have no modes.
+      await Promise.allSettled(newFiles.map((file) => chmod(file, FILE_MODE)));
       // Check the format and owner before modifying the database.
       const head = readHead(root, this.path, ip);
       const datums = root.openDB<string, string>('datums', { encoding: 'string' });
@@ -197,16 +204,19 @@ async function checkMagicNumber(path: string): Promise<void> {
   throw corrupt(path, 'it is truncated or not an LMDB database');
 }
 
+async function missingFiles(paths: readonly string[]): Promise<readonly string[]> {
+  const results = await Promise.allSettled(paths.map((path) => access(path)));
+  return paths.filter((_, at) => results[at]?.status === 'rejected');
+}
+
 /**
  * Checks for free disk space with an ordinary write. LMDB crashes the process if the disk fills up while LMDB
  * is creating its files.
  */
 async function checkSpaceToCreate(path: string): Promise<void> {
-  const files = await Promise.allSettled([access(path), access(`${path}-lock`)]);
-  if (files.every(({ status }) => status === 'fulfilled')) return;
   const probe = `${path}.lock.probe`;
   try {
-    await writeFile(probe, Buffer.alloc(INITIAL_BYTES));
+    await writeFile(probe, Buffer.alloc(INITIAL_BYTES), { mode: FILE_MODE });
   } finally {
     await rm(probe, { force: true });
   }

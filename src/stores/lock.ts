@@ -1,9 +1,10 @@
-import { link, mkdir, readFile, rmdir, stat, utimes, writeFile } from 'node:fs/promises';
+import { link, mkdir, readFile, rmdir, stat, utimes } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftError } from '../core/errors.js';
-import { ifExists, retryWhileBusy, rm, succeeds } from './file/files.js';
+import { createFile, ifExists, retryWhileBusy, rm, succeeds } from './file/files.js';
 import { isRunning, type LockOwner, newOwner, parseOwner, TOUCH_INTERVAL_MS } from './lock-owner.js';
 import { listenAsOwner, removeSocket } from './lock-socket.js';
+import { DIRECTORY_MODE, type FileUser } from './permissions.js';
 
 /**
  * The owner of a lock touches the lock file periodically. If the owner's process cannot be checked, the lock
@@ -63,9 +64,10 @@ export class FileLock {
    * whether the current owner still touches the file.
    *
    * @param onLost called once if the lock is removed or taken over while it is held
+   * @param user gets the lock file, so that the store's user can take over a lock that root leaves behind
    * @throws RaftError `STORE_IN_USE` with the owner's pid, `STORE_FAILED`; or a file system error
    */
-  static async acquire(path: string, onLost: () => void): Promise<FileLock> {
+  static async acquire(path: string, onLost: () => void, user: FileUser = null): Promise<FileLock> {
     const self = await newOwner();
     const draft = `${path}.${self.token}`;
     const deadline = performance.now() + ACQUIRE_TIMEOUT_MS;
@@ -75,7 +77,8 @@ export class FileLock {
       (await tryLink()) || ((await takeover.removeIfStale()) && tryLink());
     const stopListening = self.start === null ? listenAsOwner(self.token) : () => {};
     try {
-      await writeFile(draft, `${JSON.stringify(self)}\n`, { flag: 'wx' });
+      const file = await createFile(draft, user);
+      await file.writeFile(`${JSON.stringify(self)}\n`).finally(() => file.close());
       const fileId = await fileIdOf(draft);
       while (!(await retryWhileBusy(attempt))) {
         if (performance.now() > deadline)
@@ -217,7 +220,7 @@ class Takeover {
    */
   async #remove(staleText: string, level: number): Promise<boolean> {
     const guard = `${this.#path}.takeover${level === 0 ? '' : `.${level}`}`;
-    if (await succeeds(mkdir(guard), 'EEXIST')) {
+    if (await succeeds(mkdir(guard, DIRECTORY_MODE), 'EEXIST')) {
       try {
         if ((await readLock(this.#path)) === staleText) await rm(this.#path, { force: true });
         return true;

@@ -8,6 +8,7 @@ import { copyChanges, type OwnChanges } from '../runtime/store/registry-state.js
 import { makeDirectory, retryWhileBusy } from './file/files.js';
 import { FileLock } from './lock.js';
 import { resolveStorePath } from './paths.js';
+import { type FileUser, userToKeep } from './permissions.js';
 import { isStoredState, stateOf } from './stored-state.js';
 
 /**
@@ -35,16 +36,16 @@ export class LockedPath<Opened> {
    * @throws RaftError `STORE_IN_USE` with the owner's pid, `STORE_FAILED`, or an error from `load`
    */
   open<T>(
-    load: (checkLock: () => Promise<void>) => Promise<readonly [Opened, T]>,
+    load: (checkLock: () => Promise<void>, user: FileUser) => Promise<readonly [Opened, T]>,
     lost: (error: RaftError) => void = () => {},
   ): Promise<T> {
     return this.#enqueue('open', async () => {
       await makeDirectory(dirname(this.path));
-      const lock = await FileLock.acquire(`${this.path}.lock`, () =>
-        lost(this.#lockLost('can no longer be used')),
-      );
+      const user = await userToKeep(this.path);
+      const onLost = (): void => lost(this.#lockLost('can no longer be used'));
+      const lock = await FileLock.acquire(`${this.path}.lock`, onLost, user);
       try {
-        const [opened, loaded] = await load(() => this.#check(lock));
+        const [opened, loaded] = await load(() => this.#check(lock), user);
         this.#lock = lock;
         this.opened = opened;
         return loaded;

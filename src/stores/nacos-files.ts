@@ -7,6 +7,7 @@ import type { NacosDatumStore } from '../node/nacos/store.js';
 import { checkFormat, replaceFile } from './file/files.js';
 import { isPath } from './locked-path.js';
 import { resolveStorePath } from './paths.js';
+import { DIRECTORY_MODE } from './permissions.js';
 
 const FORMAT = 1;
 const SUFFIX = '.datum.json';
@@ -16,7 +17,7 @@ const MAX_OPEN_FILES = 32;
 /**
  * Stores each Nacos datum in its own file. Each file is named by a hash of the key, and is replaced
  * atomically. The directory is not locked, so give each node its own directory, on the same volume as the
- * node's `FileStore`.
+ * node's `FileStore`. New files get mode 600, and new directories 700.
  */
 export class NacosDatumFiles implements NacosDatumStore {
   /** The absolute path of the directory. */
@@ -33,7 +34,7 @@ export class NacosDatumFiles implements NacosDatumStore {
 
   open(): Promise<readonly NacosDatum[]> {
     return this.#attempt('open', async () => {
-      await mkdir(this.path, { recursive: true });
+      await mkdir(this.path, { recursive: true, mode: DIRECTORY_MODE });
       const files = (await readdir(this.path)).filter((file) => file.endsWith(SUFFIX));
       const datums: NacosDatum[] = [];
       for (let at = 0; at < files.length; at += MAX_OPEN_FILES) {
@@ -46,7 +47,7 @@ export class NacosDatumFiles implements NacosDatumStore {
 
   write(datum: NacosDatum): Promise<void> {
     return this.#attempt('write', async () => {
-      await replaceFile(this.#pathOf(datum.key), [JSON.stringify({ format: FORMAT, ...datum })]);
+      await replaceFile(this.#pathOf(datum.key), [JSON.stringify({ format: FORMAT, ...datum })], null);
     });
   }
 

@@ -1,5 +1,6 @@
 import { constants } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
+import type { FileUser } from '../permissions.js';
 import { open, replaceFile, supportsDsync } from './files.js';
 import { syncFile } from './sync.js';
 
@@ -29,9 +30,10 @@ export class AppendOnlyFile {
   static async create(
     path: string,
     lines: Iterable<Buffer>,
+    user: FileUser,
     check?: () => Promise<void>,
   ): Promise<AppendOnlyFile> {
-    const initialBytes = await replaceFile(path, lines, check);
+    const initialBytes = await replaceFile(path, lines, user, check);
     const flags = constants.O_WRONLY | (supportsDsync() ? constants.O_DSYNC : 0);
     return new AppendOnlyFile(await open(path, flags), initialBytes);
   }

@@ -1,6 +1,7 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { StoredData } from '../../core/registry/datum.js';
 import { type OwnChanges, RegistryState } from '../../runtime/store/registry-state.js';
+import type { FileUser } from '../permissions.js';
 import { AppendOnlyFile } from './append-only-file.js';
 import { earlierWriteFailed, replaceFile } from './files.js';
 import {
@@ -17,6 +18,7 @@ import { encodeHeader, encodeLine } from './lines.js';
 export interface DataOptions {
   readonly path: string;
   readonly ip: string;
+  readonly user: FileUser;
   /** Compaction starts when the log exceeds both this many bytes and the size of the snapshot. */
   readonly compactAfterBytes: number;
 }
@@ -66,16 +68,16 @@ export class DataFiles {
    * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH` or `STORE_TOO_NEW`, leaving the files unchanged
    */
   static async load(options: DataOptions, checkLock: () => Promise<void>): Promise<DataFiles> {
-    const { path, ip } = options;
+    const { path, ip, user } = options;
     const { data, nextSequence, snapshotBytes, first, tails } = await readData(path, ip);
     await checkLock();
     // Delete obsolete files before rewriting the logs, because an unfinished snapshot may have filled the
     // disk.
     await removeObsolete(path, first);
     for (const [at, lines] of tails.slice(0, -1).entries())
-      await replaceFile(logPath(path, first + at), [lines], checkLock);
+      await replaceFile(logPath(path, first + at), [lines], user, checkLock);
     const last = first + tails.length - 1;
-    const tail = await AppendOnlyFile.create(logPath(path, last), tails.slice(-1), checkLock);
+    const tail = await AppendOnlyFile.create(logPath(path, last), tails.slice(-1), user, checkLock);
     const files = new DataFiles(options, data, last, nextSequence, tail);
     files.#snapshotBytes = snapshotBytes;
     files.#loadedBytes = tails.reduce((sum, { length }) => sum + length, 0);
@@ -156,11 +158,11 @@ export class DataFiles {
 
   /** Writes this generation's snapshot and deletes older generations. Saves may run concurrently. */
   async #writeSnapshot(): Promise<void> {
-    const { path, ip } = this.#options;
+    const { path, ip, user } = this.#options;
     const [data, generation] = [this.#data, this.#generation];
     const lines = snapshotLines(generation, ip, data.freeze(), this.#nextSequence, this.#stop.signal);
     try {
-      this.#snapshotBytes = await replaceFile(snapshotPath(path, generation), lines);
+      this.#snapshotBytes = await replaceFile(snapshotPath(path, generation), lines, user);
       await removeObsolete(path, generation);
     } finally {
       data.thaw();
@@ -184,6 +186,6 @@ export class DataFiles {
   }
 }
 
-function createLog({ path, ip }: DataOptions, generation: number): Promise<AppendOnlyFile> {
-  return AppendOnlyFile.create(logPath(path, generation), [encodeHeader('tail', generation, ip)]);
+function createLog({ path, ip, user }: DataOptions, generation: number): Promise<AppendOnlyFile> {
+  return AppendOnlyFile.create(logPath(path, generation), [encodeHeader('tail', generation, ip)], user);
 }

@@ -56,7 +56,8 @@ interface Opened {
  * A store that loses its lock, for example during a long pause, rejects further saves, and its node stops.
  * Terminating a worker thread that has the store open can leave it locked until the process exits.
  *
- * The file system must support hard links.
+ * The file system must support hard links. New files get mode 600, and new directories 700. If root opens
+ * another user's store, new files belong to that user.
  *
  * @example
  * ```ts
@@ -98,11 +99,11 @@ export class FileStore implements RaftStore {
    *   `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<Stored | null> {
-    return this.#locked.open(async (checkLock) => {
+    return this.#locked.open(async (checkLock, user) => {
       const { path } = this;
       const content = await load(path, ip);
       const state = content === null ? null : stateOf(content);
-      const options = { path, ip, compactAfterBytes: this.#compactAfterBytes };
+      const options = { path, ip, user, compactAfterBytes: this.#compactAfterBytes };
       const opened: Opened = { options, data: null, saved: JSON.stringify(state) };
       if (content?.format === FORMATS.withData) opened.data = await DataFiles.load(options, checkLock);
       else await removeUnused(path, ip);
@@ -154,7 +155,7 @@ export class FileStore implements RaftStore {
     const format = opened.data === null ? FORMATS.withoutData : FORMATS.withData;
     const text = encode({ format, ip: opened.options.ip, ...state });
     opened.saved = null;
-    await replaceSmallFile(this.path, text);
+    await replaceSmallFile(this.path, text, opened.options.user);
     opened.saved = JSON.stringify(state);
   }
 }

@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOption, RaftError, textOf } from '../../core/errors.js';
 import { errorField } from '../../runtime/errors.js';
+import { DIRECTORY_MODE, FILE_MODE, type FileUser } from '../permissions.js';
 import { syncFile } from './sync.js';
 
 /** Windows reports these error codes while another program, such as a virus scanner, has the file open. */
@@ -71,6 +72,17 @@ export function tempPath(path: string): string {
   return `${path}.tmp`;
 }
 
+/** Opens an empty file for writing. A new file is private to `user`. */
+export async function createFile(path: string, user: FileUser): Promise<fs.FileHandle> {
+  if (user === null) return open(path, 'w', FILE_MODE);
+  // The store's user could have planted a link here, and root must not hand over the link's target.
+  await rm(path, { force: true });
+  const file = await open(path, 'wx', FILE_MODE);
+  // Some file systems and containers do not let root change an owner. That must not stop a node that runs as root.
+  await file.chown(user.uid, user.gid).catch(() => {});
+  return file;
+}
+
 /**
  * Replaces a file atomically and durably.
  *
@@ -80,9 +92,10 @@ export function tempPath(path: string): string {
 export async function replaceFile(
   path: string,
   parts: Iterable<string | Buffer>,
+  user: FileUser,
   check?: () => Promise<void>,
 ): Promise<number> {
-  const file = await open(tempPath(path), 'w');
+  const file = await createFile(tempPath(path), user);
   let size = 0;
   try {
     for (const part of parts) {
@@ -103,14 +116,14 @@ export async function replaceFile(
  * Does the same as `replaceFile`, but takes four event-loop turns instead of eight. An election waits for
  * this write, and one turn of a saturated service can take hundreds of milliseconds.
  */
-export async function replaceSmallFile(path: string, text: string): Promise<void> {
-  if (!supportsDsync()) {
-    await replaceFile(path, [text]);
+export async function replaceSmallFile(path: string, text: string, user: FileUser): Promise<void> {
+  if (!supportsDsync() || user !== null) {
+    await replaceFile(path, [text], user);
     return;
   }
   const { O_WRONLY, O_CREAT, O_TRUNC, O_SYNC, O_RDONLY } = constants;
   const handles = [
-    open(tempPath(path), O_WRONLY | O_CREAT | O_TRUNC | O_SYNC),
+    open(tempPath(path), O_WRONLY | O_CREAT | O_TRUNC | O_SYNC, FILE_MODE),
     open(dirname(path), O_RDONLY),
   ] as const;
   // Wait for both `open` calls, even if one fails. Otherwise the `open` of the temporary file could still be
@@ -151,7 +164,7 @@ export async function syncDirectory(path: string): Promise<void> {
 }
 
 export async function makeDirectory(path: string): Promise<void> {
-  const first = await fs.mkdir(path, { recursive: true });
+  const first = await fs.mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
   if (first === undefined) return;
   // Sync the parent of each new directory. Otherwise a power failure could lose the whole store.
   for (let made = path; made.length >= first.length; made = dirname(made)) await syncDirectory(dirname(made));

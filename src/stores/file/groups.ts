@@ -4,6 +4,7 @@ import type { StoredState } from '../../core/outputs.js';
 import type { GroupStore } from '../../host/group-store.js';
 import { isGroupName } from '../../wire/limits.js';
 import { isPath, LockedPath } from '../locked-path.js';
+import type { FileUser } from '../permissions.js';
 import { isStoredState } from '../stored-state.js';
 import { AppendOnlyFile } from './append-only-file.js';
 import { compactionThreshold, earlierWriteFailed, type FileStoreOptions, readFileOrNull } from './files.js';
@@ -17,7 +18,7 @@ export type FileGroupStoreOptions = FileStoreOptions;
  * atomically and durably. A damaged log is reported, and never mistaken for an empty store. After a failed
  * write, saves are rejected until the store is reopened.
  *
- * Locking works as in `FileStore`. The store also uses `groups.tmp` and names starting with `groups.lock`.
+ * Locking and permissions work as in `FileStore`. The store also uses `groups.tmp` and names starting with `groups.lock`.
  */
 export class FileGroupStore implements GroupStore {
   readonly durable = true;
@@ -47,10 +48,11 @@ export class FileGroupStore implements GroupStore {
    *   `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<ReadonlyMap<string, StoredState>> {
-    return this.#locked.open(async (checkLock) => {
+    return this.#locked.open(async (checkLock, user) => {
       const log = new GroupLog({
         path: this.path,
         ip,
+        user,
         compactAfterBytes: this.#compactAfterBytes,
         checkLock,
       });
@@ -86,6 +88,7 @@ export class FileGroupStore implements GroupStore {
 interface LogOptions {
   readonly path: string;
   readonly ip: string;
+  readonly user: FileUser;
   readonly compactAfterBytes: number;
   readonly checkLock: () => Promise<void>;
 }
@@ -124,10 +127,15 @@ class GroupLog {
   }
 
   async #compact(): Promise<void> {
-    const { path, ip, checkLock } = this.#options;
+    const { path, ip, user, checkLock } = this.#options;
     // Windows cannot replace an open file.
     await this.close();
-    this.#file = await AppendOnlyFile.create(path, linesOf(ip, this.#newest, this.#nextSequence), checkLock);
+    this.#file = await AppendOnlyFile.create(
+      path,
+      linesOf(ip, this.#newest, this.#nextSequence),
+      user,
+      checkLock,
+    );
   }
 
   /**
