@@ -10,8 +10,8 @@ export interface ReplicaOptions
     'heartbeatMs' | 'clockDrift' | 'handoverMs' | 'stopOnSignals' | 'logger' | 'clock' | 'random'
   > {
   /**
-   * The shared record that stores the leader's lease, such as `inPostgres(pool, 'billing')`. All replicas
-   * must use the same record.
+   * The shared record that stores the leader's lease, such as `inPostgres(pool, 'billing', { schema: 'public' })`.
+   * All replicas must use the same record.
    */
   readonly record: SharedRecord;
   /**
@@ -76,7 +76,7 @@ export function resolveReplicaOptions(options: ReplicaOptions): ReplicaOptions &
   if (!hasMethods(options?.record, 'read', 'swap'))
     throw new RaftError(
       'BAD_OPTION',
-      "record must be a SharedRecord, such as inKubernetes('billing') or inPostgres(pool, 'billing')",
+      "record must be a SharedRecord, such as inKubernetes('billing') or inPostgres(pool, 'billing', { schema: 'public' })",
     );
   const unknown = Object.keys(options).find((key) => !KEYS.includes(key));
   if (unknown !== undefined)

@@ -3,15 +3,10 @@ import type { Client, Pool } from './driver.js';
 
 type Watchers = Set<(client: Client) => void>;
 
-/** Marks our listener, which another wrapper of the pool or another copy of raftbeat may have added. */
-const WATCHERS = Symbol.for('raftbeat: acquire watchers');
+/** Marks our listener, which may have been added through another wrapper of the pool. */
+const WATCHERS = Symbol('acquire watchers');
 
 const watchersByPool = new WeakMap<Pool, Watchers>();
-
-/** Whether the application listens for the pool's `acquire` event. */
-export function hasAcquireListener(pool: Pool): boolean {
-  return pool.listenerCount('acquire') > (watchersOf(pool) === undefined ? 0 : 1);
-}
 
 /** Runs `task`, and meanwhile passes `watcher` every client that the pool hands out, to anyone. */
 export async function watchingAcquires<T>(

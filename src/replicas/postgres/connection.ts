@@ -72,7 +72,7 @@ export class Connection implements OwnedConnection {
     });
   }
 
-  /** Runs the pool's `acquire` listeners, which may select the schema. Closing then releases the client. */
+  /** Runs the pool's `acquire` listeners, which may select a role. Closing then releases the client. */
   acquire(): Promise<void> {
     return this.#setUp(async () => {
       this.#isAcquired = true;

@@ -41,7 +41,7 @@ export interface Pool extends PostgresPool {
   readonly ended?: boolean;
   readonly idleCount?: number;
   readonly waitingCount?: number;
-  listenerCount(event: 'acquire' | 'error'): number;
+  listenerCount(event: 'error'): number;
   listeners?(event: 'acquire'): readonly object[];
   on(event: 'error', listener: () => void): unknown;
   on(event: 'acquire', listener: (client: Client) => void): unknown;

@@ -23,16 +23,12 @@ const DRIVER_DENIAL = [
   /^SASL: .*client password must be a/,
   /^connection to server .*(authentication failed|no password supplied|no such (database|user)|(database|role) ".*" does not exist)/,
 ];
-/** SQLSTATE classes, followed by the codes of system errors. */
-const TRANSIENT_CODE = /^(08|25|40|53|55|57)\w{3}$|^E(CONN|HOST|NET|PIPE|TIMEDOUT|NOTFOUND|AI_AGAIN)/;
-const TRANSIENT_MESSAGE =
-  /timeout|timed out|connection (terminated|error)|closed the connection|circuit|breaker|is full|too many|unavailable/i;
 
 export function sqlState(error: unknown): string {
   return String((error as { readonly code?: unknown } | null)?.code);
 }
 
-/** Whether the role lacks a privilege, or has no schema that it may use. */
+/** Whether the role lacks a privilege, or the schema does not exist. */
 export function isNotPermitted(error: unknown): boolean {
   return ['42501', '3F000'].includes(sqlState(error));
 }
@@ -58,10 +54,12 @@ export function isMisconfigured(error: unknown): boolean {
 }
 
 /**
- * Whether a statement failed only because of a concurrent transaction. Its connection is then still usable.
+ * Whether to keep a connection after a failed statement: the cause was a concurrent transaction, or a missing
+ * table that the next statement creates. After a timeout, the connection may never respond again. After any other
+ * SQL error, the server may have become a read-only standby.
  */
-export function isContention(error: unknown): boolean {
-  return [LOCK_TIMEOUT, SERIALIZATION_FAILURE].includes(sqlState(error));
+export function isConnectionUsableAfter(error: unknown): boolean {
+  return [LOCK_TIMEOUT, SERIALIZATION_FAILURE, UNDEFINED_TABLE].includes(sqlState(error));
 }
 
 /**
@@ -78,16 +76,4 @@ export function mayLackFunction(error: unknown): boolean {
  */
 export function isStatementError(error: unknown): boolean {
   return /^(?!08|57P)[0-9FHPX][0-9A-Z]{4}$/.test(sqlState(error));
-}
-
-/**
- * Whether an error or its cause looks temporary: a network failure, a timeout, an overloaded or restarting
- * server, an open circuit breaker, or another transaction. `pg` and its wrappers report some of these without
- * a code.
- */
-export function isTransient(error: unknown): boolean {
-  return [error, (error as Error | null)?.cause].some(
-    (each) =>
-      TRANSIENT_CODE.test(sqlState(each)) || TRANSIENT_MESSAGE.test(errorField(each, 'message') ?? ''),
-  );
 }

@@ -1,11 +1,10 @@
 import { CallLimit } from '../../runtime/call-limit.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { abortable } from '../abortable.js';
-import { hasAcquireListener } from './acquire-watch.js';
 import { Checkout } from './checkout.js';
 import { Connection } from './connection.js';
 import { type Client, checkSupported, type Pool, type Rows, rowsOf } from './driver.js';
-import { isContention, mayBeConnectionLimit } from './errors.js';
+import { isConnectionUsableAfter, mayBeConnectionLimit } from './errors.js';
 import { isInTransaction, isKnownIdle } from './transaction.js';
 
 /**
@@ -44,7 +43,6 @@ export class PoolBorrower {
   readonly #warn: (warning: RaftWarning) => void;
   readonly #requests = new CallLimit(MAX_AT_ONCE);
   readonly #ownConnections = new CallLimit(MAX_AT_ONCE);
-  readonly #applicationQueries = new CallLimit(MAX_AT_ONCE);
   /** The number of pending requests to the pool whose callers have given up. */
   #abandoned = 0;
   #bypassUntil = 0;
@@ -70,20 +68,6 @@ export class PoolBorrower {
       return rows ?? this.#ownConnections.run(() => this.#queryOutside(text, signal));
     });
   };
-
-  /**
-   * Runs one statement through `pool.query()`, including whatever the application has added to that method.
-   * The statement must not write or take locks, because it cannot be canceled and may run in a transaction.
-   * Rejects at once if an earlier request has timed out and is still waiting for the pool.
-   */
-  queryAsApplication(text: string, signal: AbortSignal): Promise<Rows> {
-    const run = async (): Promise<Rows> => {
-      signal.throwIfAborted();
-      if (this.#abandoned > 0) throw new Error('the pool has no free connection');
-      return rowsOf(await this.#pool.query(text, []));
-    };
-    return abortable(signal, () => this.#applicationQueries.run(run));
-  }
 
   /** Borrows a client from the pool. Returns null if the pool is being bypassed or fails to connect. */
   async #borrow(signal: AbortSignal): Promise<Checkout | null> {
@@ -149,9 +133,7 @@ export class PoolBorrower {
       this.#hasWarned = false;
       return { rows: rowsOf(await abortable(signal, async () => client.query(text))), inTransaction };
     } catch (error) {
-      // Discard the connection unless a concurrent transaction caused the error. After a timeout, the
-      // connection may never respond again. After an SQL error, the server may have become a read-only standby.
-      checkout.giveBack(!isContention(error));
+      checkout.giveBack(!isConnectionUsableAfter(error));
       throw error;
     }
   }
@@ -176,7 +158,7 @@ export class PoolBorrower {
       throw error;
     });
     try {
-      if (hasAcquireListener(this.#pool)) await connection.acquire();
+      await connection.acquire();
       await connection.verify();
       await connection.leaveTransaction();
       this.#bypassUntil = Math.min(this.#bypassUntil, performance.now() + BYPASS_MS);

@@ -3,20 +3,17 @@ import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import type { SharedRecord } from '../record.js';
 import type { Pool, PostgresPool } from './driver.js';
 import { MAX_NAME_LENGTH, Scope } from './scope.js';
+import { LIST_ROWS } from './table.js';
 
 /** Options of {@link inPostgres}. */
 export interface PostgresOptions {
   /**
-   * The schema of the table, spelled as in `pg_namespace`, without quotes. Changing it makes the replica use
-   * another row, so stop every replica first.
+   * The schema of the table, such as `public`. It must exist. Spell it as in `pg_namespace`: case-sensitive, and
+   * without quotes. The search path is never used.
    *
-   * The schema must exist, and its name is case-sensitive. Always pass it if you set the search path in an
-   * `acquire` listener or an overridden `connect()`, because the lease's connection runs neither. After a
-   * `RECORD_MISPLACED` warning, pass the schema that it names to keep using that row.
-   *
-   * @default the schema in which the search path first finds the table
+   * Another schema means another row, and therefore a second leader, so stop every replica before you change it.
    */
-  readonly schema?: string | undefined;
+  readonly schema: string;
 }
 
 /** PostgreSQL truncates a longer identifier. */
@@ -26,7 +23,13 @@ const NOT_A_POOL =
   'pool must be a Pool from the pg package: pass new pg.Pool(settings). With TypeORM pass dataSource.driver.master, ' +
   'and with Drizzle db.$client. With Knex or Prisma, create a pg.Pool with the same connection settings';
 
-const scopesByPool = new WeakMap<Pool, Map<string | undefined, Scope>>();
+const NO_SCHEMA =
+  "inPostgres requires the `schema` option. For a new service, pass a third argument such as { schema: 'public' }. " +
+  'If the service has run before, pass the schema that has its row, because another one would elect a second leader, and repeat or lose scheduled runs. ' +
+  'The lease and the schedules can be in different schemas; see "Finding the schema" in postgres.md. ' +
+  `This query lists the rows: ${LIST_ROWS}`;
+
+const scopes = new WeakMap<Pool, Scope>();
 
 /**
  * Returns a `SharedRecord` that stores its value in one row of the table `raftbeat_records`, which is created
@@ -37,6 +40,7 @@ const scopesByPool = new WeakMap<Pool, Map<string | undefined, Scope>>();
  * @param pool a `Pool` from the `pg` package, connected to the primary server
  * @param name the row's key, 1 to 500 characters. Use a separate name for each election, and for each
  *   service's schedules
+ * @param options the table's `schema`, which is required
  * @throws RaftError `BAD_OPTION`
  *
  * @example
@@ -50,21 +54,21 @@ const scopesByPool = new WeakMap<Pool, Map<string | undefined, Scope>>();
  * const raft = new Replica({ record, stopOnSignals: true });
  * ```
  */
-export function inPostgres(pool: PostgresPool, name: string, options: PostgresOptions = {}): SharedRecord {
+export function inPostgres(pool: PostgresPool, name: string, options: PostgresOptions): SharedRecord {
   // The error message omits the rejected argument, because a connection string or a client contains the
   // password.
   if (!isPool(pool)) throw new RaftError('BAD_OPTION', NOT_A_POOL);
   const isName = isText(name) && name.length <= MAX_NAME_LENGTH;
   checkOption('name', isName, `a string of 1 to ${MAX_NAME_LENGTH} characters without NUL`, name);
   const { schema, ...unknown } = options ?? {};
+  if (schema === undefined) throw new RaftError('BAD_OPTION', NO_SCHEMA);
   checkUnknownOptions('inPostgres', unknown);
-  const isSchema = schema === undefined || (isText(schema) && Buffer.byteLength(schema) <= MAX_SCHEMA_BYTES);
+  const isSchema = isText(schema) && Buffer.byteLength(schema) <= MAX_SCHEMA_BYTES;
   checkOption('schema', isSchema, `a string of 1 to ${MAX_SCHEMA_BYTES} bytes without NUL`, schema);
 
-  const scopes = scopesByPool.get(pool) ?? new Map<string | undefined, Scope>();
-  const scope = scopes.get(schema) ?? new Scope(pool, schema);
-  scopesByPool.set(pool, scopes.set(schema, scope));
-  return scope.record(name);
+  const scope = scopes.get(pool) ?? new Scope(pool);
+  scopes.set(pool, scope);
+  return scope.record(schema, name);
 }
 
 function isPool(pool: PostgresPool | undefined): pool is Pool {

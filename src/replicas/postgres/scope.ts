@@ -2,30 +2,18 @@ import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { withEndedPoolCheck } from '../ended-pools.js';
 import type { DedicatedRecord, SharedRecord } from '../record.js';
 import { withSchedulesRecord } from '../schedules-record.js';
-import { hasAcquireListener } from './acquire-watch.js';
 import type { Pool } from './driver.js';
-import { LeaseRow } from './lease-row.js';
+import { openLeaseRow } from './lease-row.js';
 import { PoolBorrower } from './pool-borrower.js';
-import { pooledRow } from './pooled-row.js';
 import { Table } from './table.js';
 
 /** Keeps the name within the size limit of an index entry. */
 export const MAX_NAME_LENGTH = 500;
 
-/**
- * Groups the `SharedRecord` objects that have the same pool and the same `schema` option. These records share
- * one schema: the schema in which a lease's dedicated connection first finds the table. That lookup is
- * reliable, because the application cannot have changed the search path of a dedicated connection.
- *
- * The schema is not shared if the pool has an `acquire` listener or a `verify` hook. Such a listener or hook
- * can select another schema on purpose, and early 0.3.0 may have stored rows in the other schema.
- */
+/** The records of one pool. They share the limits on its use, and the replicas that hear its warnings. */
 export class Scope {
   readonly #pool: Pool;
-  readonly #schema: string | undefined;
-  readonly #pooledTable: Table;
   readonly #borrower: PoolBorrower;
-  readonly #leases = new Set<LeaseRow>();
   /** The warning callbacks of the running replicas. */
   readonly #warners = new Map<DedicatedRecord, (warning: RaftWarning) => void>();
   /**
@@ -34,39 +22,30 @@ export class Scope {
    */
   readonly #records = new Map<string, SharedRecord>();
 
-  constructor(pool: Pool, schema: string | undefined) {
+  constructor(pool: Pool) {
     this.#pool = pool;
-    this.#schema = schema;
-    this.#pooledTable = new Table(schema, () => (hasAcquireListener(pool) ? null : this.#leaseSchema));
     this.#borrower = new PoolBorrower(pool, (warning) => this.#warn(warning));
   }
 
-  record(name: string): SharedRecord {
+  record(schema: string, name: string): SharedRecord {
+    const key = JSON.stringify([schema, name]);
     const record =
-      this.#records.get(name) ??
-      withSchedulesRecord(this.#create(name), name, (other) => this.record(other), [
+      this.#records.get(key) ??
+      withSchedulesRecord(this.#create(schema, name), name, (other) => this.record(schema, other), [
         MAX_NAME_LENGTH,
         'characters',
       ]);
-    this.#records.set(name, record);
+    this.#records.set(key, record);
     return record;
   }
 
-  #create(name: string): SharedRecord {
+  #create(schema: string, name: string): SharedRecord {
     const pool = this.#pool;
-    const table = new Table(this.#schema, () =>
-      pool.options.verify === undefined ? this.#leaseSchema : null,
-    );
-    const lease = new LeaseRow(pool, name, table);
-    const borrower = this.#borrower;
-    const isFixed = this.#schema !== undefined;
+    const table = new Table(schema);
     const row: SharedRecord = {
-      ...(isFixed
-        ? this.#pooledTable.row(name, borrower.query)
-        : pooledRow(name, this.#pooledTable, borrower, (warning) => this.#warn(warning))),
+      ...table.row(name, this.#borrower.query),
       dedicated: (warn = () => {}) => {
-        this.#leases.add(lease);
-        const record = lease.open(warn);
+        const record = openLeaseRow(pool, table, name, warn);
         this.#warners.set(record, warn);
         return {
           ...record,
@@ -86,10 +65,5 @@ export class Scope {
     for (const warn of this.#warners.values()) warn(warning);
     if (this.#warners.size === 0)
       process.emitWarning(warning.message, { type: 'RaftWarning', code: warning.code });
-  }
-
-  get #leaseSchema(): string | null {
-    for (const { schema } of this.#leases) if (schema !== null) return schema;
-    return null;
   }
 }

@@ -49,8 +49,6 @@ export interface RaftWarning {
    * - `OUTDATED_DEPENDENCY`: the installed version of `ws` lacks memory limits that `WebSocketTransport`
    *   relies on.
    * - `RECONNECT_FAILED`: a `Replica` cannot open a new connection to its record, and keeps using its old one.
-   * - `RECORD_MISPLACED`: the lease of a `Replica` stays in a schema other than the one that the pool's
-   *   `verify` hook selects, or a new schedule record may duplicate one in another schema.
    * - `RECORD_MISUSED`: a schedule's record has the name of the replica's lease, or its `swap()` returned an
    *   object instead of a boolean.
    * - `RECORD_NOT_DURABLE`: the MySQL server of a `Replica` is configured so that a crash can undo writes.
@@ -118,7 +116,6 @@ export interface RaftWarning {
     | 'NO_MEMBERS'
     | 'OUTDATED_DEPENDENCY'
     | 'RECONNECT_FAILED'
-    | 'RECORD_MISPLACED'
     | 'RECORD_MISUSED'
     | 'RECORD_NOT_DURABLE'
     | 'RECORD_ROLLED_BACK'

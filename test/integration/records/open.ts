@@ -34,5 +34,5 @@ export function connect(url: string, adapters: typeof current & Partial<typeof m
     return { open: (name) => inMysql(options, name), close: async () => {} };
   }
   const pool = new pg.Pool({ connectionString: url, max: 1 });
-  return { open: (name) => inPostgres(pool, name), close: () => pool.end() };
+  return { open: (name) => inPostgres(pool, name, { schema: 'public' }), close: () => pool.end() };
 }

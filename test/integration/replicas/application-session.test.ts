@@ -1,9 +1,8 @@
 // Checks that raftbeat can share a database with the application, as docs/postgres.md describes.
 import { readFileSync } from 'node:fs';
-import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
 import { hasPostgres } from '../../support/servers/postgres.js';
-import { call, dedicated, poolOn, schemas, sharedServer } from './support.js';
+import { call, dedicated, pooled, poolOn, schemas, sharedServer } from './support.js';
 
 describe.skipIf(!(await hasPostgres()))("in the application's database,", () => {
   const server = sharedServer();
@@ -17,7 +16,7 @@ describe.skipIf(!(await hasPostgres()))("in the application's database,", () => 
       return rows;
     };
     const before = await session();
-    const record = inPostgres(pool, 'state');
+    const record = pooled(pool, 'state');
     await record.swap(null, 'a', call());
     await record.swap('a', 'b', call());
     expect([await record.read(call()), await session()]).toEqual(['b', before]);
@@ -29,7 +28,7 @@ describe.skipIf(!(await hasPostgres()))("in the application's database,", () => 
     await poolOn(server.port).query(`REVOKE CREATE ON SCHEMA public FROM PUBLIC; ${sql}
       ALTER TABLE raftbeat_records ENABLE ROW LEVEL SECURITY`);
     const pool = poolOn(server.port, { user: 'app', password: 'right' });
-    for (const record of [dedicated(pool, 'lease'), inPostgres(pool, 'state')]) {
+    for (const record of [dedicated(pool, 'lease'), pooled(pool, 'state')]) {
       const swaps = [await record.swap(null, 'a', call()), await record.swap('a', 'b', call())];
       expect([swaps, await record.read(call())]).toEqual([[true, true], 'b']);
     }

@@ -2,12 +2,21 @@ import { ifError } from 'node:assert';
 import { execFileSync } from 'node:child_process';
 import { Socket } from 'node:net';
 import pg from 'pg';
-import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
 import { hasPostgres } from '../../support/servers/postgres.js';
-import { backends, call, dedicated, messages, newReplica, poolOn, proxyTo, sharedServer } from './support.js';
+import {
+  backends,
+  call,
+  dedicated,
+  messages,
+  newReplica,
+  pooled,
+  poolOn,
+  proxyTo,
+  sharedServer,
+} from './support.js';
 
 const hasPooler = await hasPgBouncer();
 const within = (timeoutMs: number) => ({ signal: AbortSignal.timeout(timeoutMs), timeoutMs });
@@ -26,7 +35,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
   const newPool = (config?: pg.PoolConfig) => poolOn(server.port, config);
   const KINDS = [
     ['a record with a dedicated connection', dedicated],
-    ['a record that uses the pool', inPostgres],
+    ['a record that uses the pool', pooled],
   ] as const;
 
   describe.each(KINDS)('for %s', (_name, open) => {
@@ -99,7 +108,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     };
     const pool = newPool({ user: 'app', password: () => password(), stream });
     const readAll = () =>
-      Promise.allSettled(Array.from({ length: 12 }, (_, at) => inPostgres(pool, `${at}`).read(call())));
+      Promise.allSettled(Array.from({ length: 12 }, (_, at) => pooled(pool, `${at}`).read(call())));
     for (let round = 0; round < 3; round++)
       expect(await readAll()).toMatchObject(Array(12).fill({ reason: { message: 'vault is down' } }));
     expect(sockets.filter(({ destroyed }) => !destroyed)).toHaveLength(2);
@@ -119,14 +128,14 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
         return end();
       };
     });
-    const reads = Array.from({ length: 12 }, (_, at) => inPostgres(pool, `${at}`).read(call()));
+    const reads = Array.from({ length: 12 }, (_, at) => pooled(pool, `${at}`).read(call()));
     expect([await Promise.all(reads), most <= 2]).toEqual([Array(12).fill(null), true]);
     held.release();
   });
 
   test("the process survives if the server's shutdown message is read together with the previous user's result", async () => {
     const pool = newPool({ max: 1 });
-    const record = inPostgres(pool, 'row');
+    const record = pooled(pool, 'row');
     await record.swap(null, 'a', call());
     const client = await pool.connect();
     const read = record.read(call());
@@ -143,7 +152,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
   test('after pool.end(), a read through the pool fails', async () => {
     const pool = new pg.Pool({ host: '127.0.0.1', port: server.port, user: 'postgres' });
     await pool.end();
-    await expect(inPostgres(pool, 'row').read(call())).rejects.toThrow('after calling end');
+    await expect(pooled(pool, 'row').read(call())).rejects.toThrow('after calling end');
   });
 
   test('when a pool `connect` listener runs a failing query, the listener receives the error', async () => {

@@ -1,5 +1,4 @@
 import type pg from 'pg';
-import { inPostgres } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { recordContract } from 'raftbeat/testing';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -7,7 +6,7 @@ import { expectToPass } from '../../support/expect-to-pass.js';
 import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
 import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.js';
 import { LARGE, trafficSuite } from '../records/traffic.js';
-import { backends, call, dedicated, newReplica, poolOn } from './support.js';
+import { backends, call, dedicated, newReplica, pooled, poolOn } from './support.js';
 
 const hasServer = await hasPostgres();
 const hasPooler = await hasPgBouncer();
@@ -23,9 +22,9 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
 
   const serializable = { options: '-c default_transaction_isolation=serializable' };
   describe.each([
-    ['through the pool', (name: string) => inPostgres(newPool(), name)],
+    ['through the pool', (name: string) => pooled(newPool(), name)],
     ['on a dedicated connection', (name: string) => dedicated(newPool(), name)],
-    ['with serializable transactions', (name: string) => inPostgres(newPool(serializable), name)],
+    ['with serializable transactions', (name: string) => pooled(newPool(serializable), name)],
   ])('%s', (_, open) => {
     test.each(recordContract({ open }))('$name', ({ run }) => expectToPass(run));
   });
@@ -43,8 +42,8 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
     await newPool().query(`CREATE DATABASE ${name} OWNER ${name}`);
     await newPool({ database: name }).query(change);
     const pool = newPool({ database: name, user: name, password: 'right' });
-    await inPostgres(pool, 'row').swap(null, LARGE, call());
-    for (const record of [inPostgres(pool, 'row'), dedicated(pool, 'row')])
+    await pooled(pool, 'row').swap(null, LARGE, call());
+    for (const record of [pooled(pool, 'row'), dedicated(pool, 'row')])
       for (const _ of [1, 2, 3]) expect(await record.read(call())).toBe(LARGE);
   });
 
@@ -54,7 +53,7 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
     const replica = newReplica(pool, 'batching');
     const runOnce = (name: string): Promise<void> => {
       const done = new AbortController();
-      const options = { name, cron: '* * * * * *', record: inPostgres(pool, 'batched'), signal: done.signal };
+      const options = { name, cron: '* * * * * *', record: pooled(pool, 'batched'), signal: done.signal };
       return schedule(replica, options, () => done.abort());
     };
     await replica.start();
@@ -68,7 +67,7 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
     const options = {
       name: 'report',
       cron: '@daily',
-      record: inPostgres(pool, 'taken'),
+      record: pooled(pool, 'taken'),
       signal: AbortSignal.abort(),
     };
     await expect(schedule(newReplica(pool, 'taken'), options, () => {})).rejects.toMatchObject({
@@ -78,7 +77,7 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
 
   test('survives the loss of an idle connection, even if the pool has no error listener', async () => {
     const pool = newPool({ application_name: 'idle' }).removeAllListeners('error');
-    const record = inPostgres(pool, 'idle');
+    const record = pooled(pool, 'idle');
     await record.swap(null, 'kept', call());
     await newPool().query(
       `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'idle'`,
@@ -110,7 +109,7 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
     const pool = newPool({ max: 20 });
     for (let round = 0; round < 3; round++) {
       await pool.query('DROP TABLE IF EXISTS raftbeat_records');
-      const swaps = Array.from({ length: 20 }, () => inPostgres(pool, 'race').swap(null, 'a', call()));
+      const swaps = Array.from({ length: 20 }, () => pooled(pool, 'race').swap(null, 'a', call()));
       expect((await Promise.all(swaps)).filter(Boolean)).toHaveLength(1);
     }
   });
@@ -123,7 +122,7 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
       await dedicated(newPool(), 'durable').swap(expected, next, call());
       await postgres.crash();
       await postgres.recover();
-      expect(await inPostgres(newPool(), 'durable').read(call())).toBe(next);
+      expect(await pooled(newPool(), 'durable').read(call())).toBe(next);
     }
   });
 
@@ -138,19 +137,17 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
     expect(error.code).toBe('STORE_FAILED');
     await admin.query(error.message.slice(error.message.indexOf('CREATE')).replaceAll('<role>', 'app'));
     await replica.start();
-    expect(await inPostgres(admin, 'role').read(call())).toContain(replica.label);
+    expect(await pooled(admin, 'role').read(call())).toContain(replica.label);
   });
 
   test.each(['listener', 'option'])(
     "the pool's connect hook also runs on raftbeat's dedicated connection (hook type: %s)",
-    async (schema) => {
+    async (kind) => {
       const onConnect = async (client: pg.ClientBase) =>
-        void (await client.query(`SET search_path = ${schema}`));
-      const pool = schema === 'option' ? newPool({ onConnect }) : newPool().on('connect', onConnect);
-      await pool.query(`CREATE SCHEMA ${schema}`);
-      const name = `it's "quoted"; -- $1`;
-      await dedicated(pool, name).swap(null, 'a', call());
-      expect((await pool.query(`TABLE ${schema}.raftbeat_records`)).rows).toEqual([{ name, value: 'a' }]);
+        void (await client.query(`SET application_name = ${kind}`));
+      const pool = kind === 'option' ? newPool({ onConnect }) : newPool().on('connect', onConnect);
+      await dedicated(pool, kind).read(call());
+      expect(await backends(newPool(), kind)).toHaveLength(1);
     },
   );
 
@@ -159,7 +156,7 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
     async (setting) => {
       const pool = newPool({ options: `-c standard_conforming_strings=${setting}` });
       const text = `${setting} \\'; DROP TABLE raftbeat_records; -- $1 $& \\x41 \n 名 😀 \\`;
-      const record = inPostgres(pool, text);
+      const record = pooled(pool, text);
       expect(await record.swap(null, text, call())).toBe(true);
       expect(await record.swap(text, `${text}'`, call())).toBe(true);
       const { rows } = await pool.query('SELECT value FROM raftbeat_records WHERE name = $1', [text]);

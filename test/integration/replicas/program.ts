@@ -50,7 +50,7 @@ Date.now = () => wallNow() + wallOffsetMs;
 function onFullPool(): SharedRecord {
   const pool = new pg.Pool({ connectionString: settings.url, max: 1 });
   void pool.query('SELECT pg_sleep(600)');
-  return inPostgres(pool, settings.name);
+  return inPostgres(pool, settings.name, { schema: 'public' });
 }
 
 const raft = new Replica({

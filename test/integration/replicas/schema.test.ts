@@ -1,9 +1,11 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import type pg from 'pg';
 import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
+import { readDocument } from '../../docs/documents.js';
 import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
 import { hasPostgres } from '../../support/servers/postgres.js';
-import { call, dedicated, messages, newReplica, poolOn, schemas, sharedServer } from './support.js';
+import { call, dedicated, newReplica, pooled, poolOn, schemas, sharedServer } from './support.js';
 
 const hasPooler = await hasPgBouncer();
 
@@ -13,7 +15,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL schema selection', () => {
 
   describe.each([
     ['a record with a dedicated connection', dedicated],
-    ['a record that uses the pool', inPostgres],
+    ['a record that uses the pool', pooled],
   ])('for %s', (_name, open) => {
     test.skipIf(!hasPooler).each([
       ['while the table exists', '', 'a'],
@@ -30,35 +32,14 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL schema selection', () => {
       },
     );
 
-    test.each([
-      'CREATE SCHEMA moved; ALTER TABLE raftbeat_records SET SCHEMA moved',
-      'ALTER SCHEMA public RENAME TO moved',
-    ])('the table is still found after `%s`', async (move) => {
-      const admin = newPool();
-      const record = open(newPool({ user: 'app', password: 'right' }), 'row');
-      await record.swap(null, 'a', call());
-      await admin.query(
-        `${move}; GRANT ALL ON SCHEMA moved TO PUBLIC; ALTER ROLE app SET search_path = moved`,
-      );
-      expect(await record.swap('a', 'b', call())).toBe(true);
-      expect(await schemas(admin)).toEqual(['moved']);
-    });
-
-    test('an existing table is found even if its schema is not first in the search path', async () => {
-      await open(newPool(), 'row').swap(null, 'a', call());
-      const pool = newPool({ options: '-c search_path=first,public' });
-      await pool.query('CREATE SCHEMA first');
-      expect(await open(pool, 'row').read(call())).toBe('a');
-    });
-
-    test('a `search_path` set by an async `connect` listener is respected', async () => {
-      await newPool().query('CREATE SCHEMA tenant');
-      const pool = newPool().on('connect', async (client) => {
-        await client.query('SELECT 1');
-        await client.query('SET search_path = tenant');
-      });
-      await open(pool, 'row').read(call());
-      expect(await schemas(newPool())).toEqual(['tenant']);
+    test('a table that the search path finds first is not used', async () => {
+      const pool = newPool({ options: '-c search_path=tenant,public' });
+      await pool.query('CREATE SCHEMA tenant');
+      await open(pool, 'row', { schema: 'tenant' }).swap(null, 'a', call());
+      expect([await open(pool, 'row').read(call()), await schemas(pool)]).toEqual([
+        null,
+        ['public', 'tenant'],
+      ]);
     });
 
     test.each(['Billing', 'a.b', `it's "quoted"; --`])(
@@ -77,90 +58,34 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL schema selection', () => {
     );
   });
 
-  test('after the application changes `search_path`, schedule state is still stored in the same table as the lease', async () => {
-    const pool = newPool({ max: 1 });
-    await dedicated(pool, 'lease').read(call());
-    await pool.query('CREATE SCHEMA tenant; SET search_path = tenant');
-    await inPostgres(pool, 'schedules').read(call());
-    expect(await schemas(pool)).toEqual(['public']);
+  test('the query in the error lists the rows of every schema, the most recently written first', async () => {
+    const pool = newPool();
+    await pool.query('CREATE SCHEMA "My App"');
+    for (const [schema, name] of [
+      ['public', 'billing-schedules'],
+      ['My App', 'billing-schedules'],
+      ['public', `<it's & 名>`],
+    ] as const)
+      await pooled(pool, name, { schema }).swap(null, 'a', call());
+    const { message } = await (async () => inPostgres(pool, 'billing', undefined as never))().catch(Object);
+    const query = message.slice(message.indexOf('SELECT'));
+    expect((await pool.query(query)).rows).toMatchObject([
+      { schemaname: 'public', name: `<it's & 名>` },
+      { schemaname: 'My App', name: 'billing-schedules' },
+      { schemaname: 'public', name: 'billing-schedules' },
+    ]);
+    expect(readDocument('src/docs/postgres.md').text.replace(/\s+/g, ' ')).toContain(query);
   });
 
-  test("two wrappers of a pool share one listener, and do not take it for the application's", async () => {
-    const pool = newPool({ max: 1 });
-    const [first, second] = [new Proxy(pool, {}), new Proxy(pool, {})];
-    await inPostgres(first, 'other').read(call());
-    await dedicated(second, 'lease').read(call());
-    await pool.query('CREATE SCHEMA tenant; SET search_path = tenant');
-    await inPostgres(second, 'schedules').read(call());
-    expect([await schemas(pool), pool.listenerCount('acquire')]).toEqual([['public'], 1]);
+  test('a first start elects a leader although each login takes longer than a call', async () => {
+    const replica = newReplica(newPool({ onConnect: () => delay(1_300) }), 'lease', 2_000);
+    await replica.elect();
+    expect(await schemas(newPool())).toEqual(['public']);
   });
 
-  test.each(['an acquire listener', 'a verify hook'])(
-    'when %s switches schemas, an existing lease stays in the original schema',
-    async (hook) => {
-      await newPool().query('CREATE SCHEMA tenant');
-      await dedicated(newPool(), 'lease').swap(null, 'a', call());
-      const SET = 'SET search_path = tenant';
-      const pool =
-        hook === 'a verify hook'
-          ? newPool({ verify: (client, done) => client.query(SET, (error) => done(error)) })
-          : newPool().on('acquire', (client) => void client.query(SET));
-      expect(await dedicated(pool, 'lease').read(call())).toBe('a');
-      await inPostgres(pool, 'schedules').read(call());
-      expect(await schemas(newPool())).toEqual(['public', 'tenant']);
-    },
-  );
-
-  describe("with the pool's verify hook", () => {
-    const verifying = (sql: string, config?: pg.PoolConfig) =>
-      newPool({ ...config, verify: (client, done) => client.query(sql, (error) => done(error)) });
-
-    test('staging and production each elect a leader in the schema that their hook selects', async () => {
-      await dedicated(newPool(), 'other').swap(null, 'a', call());
-      await newPool().query('CREATE SCHEMA staging; CREATE SCHEMA production');
-      const replicas = ['staging', 'production'].map((schema) =>
-        newReplica(verifying(`SET search_path = ${schema}`)),
-      );
-      await Promise.all(replicas.map((replica) => replica.elect()));
-      expect(await schemas(newPool())).toEqual(['production', 'public', 'staging']);
-      expect(replicas.flatMap((replica) => messages(replica, 'RECORD_MISPLACED'))).toEqual([]);
-    });
-
-    test.each(['SET search_path = tenant', 'SET ROLE owner'])(
-      'if the hook runs `%s`, an existing lease stays in the original schema and the replica warns',
-      async (sql) => {
-        const app = { user: 'app', password: 'right' };
-        await newPool().query('CREATE SCHEMA tenant AUTHORIZATION app');
-        const unverified = newReplica(newPool(app));
-        await unverified.elect();
-        const replica = newReplica(verifying(sql, app));
-        await replica.start();
-        expect(await replica.waitForLeader()).toMatchObject({ ip: unverified.label });
-        await unverified.stop();
-        await replica.elect();
-        expect(messages(replica, 'RECORD_MISPLACED')).toEqual([expect.stringMatching(/"public".*`schema`/)]);
-        expect(await schemas(newPool())).toEqual(['public']);
-      },
-    );
-
-    test.each([
-      ['the hook leaves the schema alone', "SET timezone = 'UTC'", undefined, 'a'],
-      ['the schema option is set', 'SET search_path = tenant', 'tenant', null],
-    ])('there is no warning if %s', async (_name, sql, schema, value) => {
-      await newPool().query('CREATE SCHEMA tenant');
-      await dedicated(newPool(), 'row').swap(null, 'a', call());
-      const warnings: unknown[] = [];
-      const record = inPostgres(verifying(sql), 'row', { schema }).dedicated?.((warning) =>
-        warnings.push(warning),
-      );
-      expect([await record?.read(call()), warnings]).toEqual([value, []]);
-      record?.close();
-    });
-
-    test('a connection that the hook rejects is not used', async () => {
-      const record = dedicated(newPool({ verify: (_, done) => done(new Error('wrong server')) }), 'row');
-      await expect(record.read(call())).rejects.toThrow('wrong server');
-      expect(await schemas(newPool())).toEqual([]);
-    });
+  test("a lease's connection that the pool's verify hook rejects is not used", async () => {
+    const record = dedicated(newPool({ verify: (_, done) => done(new Error('wrong server')) }), 'row');
+    await expect(record.read(call())).rejects.toThrow('wrong server');
+    expect(await schemas(newPool())).toEqual([]);
   });
 });

@@ -6,6 +6,7 @@ import {
   type PostgresOptions,
   type RecordCallOptions,
   Replica,
+  type SharedRecord,
 } from 'raftbeat/replicas';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
@@ -14,6 +15,8 @@ import { type Postgres, startPostgres } from '../../support/servers/postgres.js'
 import { FaultyProxy } from './proxy.js';
 
 export type WatchedReplica = Replica & { readonly warnings: readonly RaftWarning[] };
+
+export const PUBLIC: PostgresOptions = { schema: 'public' };
 
 export const call = (): RecordCallOptions => ({ signal: new AbortController().signal });
 
@@ -55,7 +58,11 @@ export async function proxyTo(port: number): Promise<FaultyProxy> {
   return proxy;
 }
 
-export function dedicated(pool: pg.Pool, name: string, options?: PostgresOptions): DedicatedRecord {
+export function pooled(pool: pg.Pool, name: string, options = PUBLIC): SharedRecord {
+  return inPostgres(pool, name, options);
+}
+
+export function dedicated(pool: pg.Pool, name: string, options = PUBLIC): DedicatedRecord {
   const record = inPostgres(pool, name, options).dedicated?.() as DedicatedRecord;
   cleanups.push(() => record.close());
   return record;
@@ -65,7 +72,7 @@ export function newReplica(
   pool: pg.Pool,
   name = 'lease',
   leaderTimeoutMs = 3_000,
-  options?: PostgresOptions,
+  options = PUBLIC,
 ): WatchedReplica {
   const replica = new Replica({
     record: inPostgres(pool, name, options),

@@ -1,9 +1,8 @@
 import pg from 'pg';
-import { inPostgres } from 'raftbeat/replicas';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
 import { hasPostgres } from '../../support/servers/postgres.js';
-import { backends, call, messages, newReplica, poolOn, schemas, sharedServer } from './support.js';
+import { backends, call, messages, newReplica, pooled, poolOn, schemas, sharedServer } from './support.js';
 
 const hasPooler = await hasPgBouncer();
 
@@ -39,7 +38,7 @@ describe.skipIf(!(await hasPostgres()))('a pool that wraps each checkout in a tr
       await client.query('BEGIN');
       return { ...facadeOf(client), release: () => client.query(end, () => client.release()) };
     };
-    const record = inPostgres(Object.assign(Object.create(inner), { connect }), 'row');
+    const record = pooled(Object.assign(Object.create(inner), { connect }), 'row');
     await record.swap(null, 'a', call());
     end = failingEnd;
     await expect(record.swap('a', 'b', call())).rejects.toThrow('failed to commit');
@@ -55,23 +54,23 @@ describe.skipIf(!(await hasPostgres()))('a pool that wraps each checkout in a tr
     test.each([
       ['the current pg', pg.Client],
       ['an old version of pg', OldClient],
-    ])('selects the schema, and commits before a call resolves (%s)', async (_name, Client) => {
+    ])('creates the table, and commits before a call resolves (%s)', async (_name, Client) => {
       using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
       const [admin, inner] = [poolOn(server.port), poolOn(server.port, { Client })];
-      await admin.query('CREATE SCHEMA tenant');
       const connect = async () => {
         const client = await inner.connect();
         const { release } = client;
-        await client.query('BEGIN; SET LOCAL search_path = tenant');
-        const commitSlowly = () => client.query('SELECT pg_sleep(0.05); COMMIT');
+        await client.query('BEGIN; SET LOCAL ROLE owner');
+        const commitSlowly = () =>
+          client.query('SELECT pg_sleep(0.05); COMMIT').catch(() => client.query('ROLLBACK'));
         return wrap(client, () => void commitSlowly().then(() => release()));
       };
       const pool = Object.assign(Object.create(inner), { connect });
-      const records = ['a', 'b', 'c'].map((name) => inPostgres(pool, name));
+      const records = ['a', 'b', 'c'].map((name) => pooled(pool, name));
       await records[0]?.read(call());
-      expect(await schemas(admin)).toEqual(['tenant']);
+      expect(await schemas(admin)).toEqual(['public']);
       await Promise.all(records.map((record) => record.swap(null, 'x', call())));
-      expect((await admin.query('TABLE tenant.raftbeat_records')).rowCount).toBe(3);
+      expect((await admin.query('TABLE raftbeat_records')).rowCount).toBe(3);
       expect(warn).not.toHaveBeenCalled();
     });
   });
@@ -95,17 +94,18 @@ describe.skipIf(!(await hasPostgres()))('a transaction that the application leav
     client.release();
   }
 
-  test("a new record follows the pool's `acquire` listener, although the pool is bypassed", async () => {
-    await newPool().query('CREATE SCHEMA tenant');
+  test("a record uses the role of the pool's `acquire` listener, although the pool is bypassed", async () => {
     let lent = 0;
     const pool = newPool().on('release', () => lent--);
     pool.on('acquire', (client) => {
       lent++;
-      void client.query('SET search_path = tenant');
+      void client.query('SET ROLE owner');
     });
     await leak(pool, 'SELECT 1');
-    await inPostgres(pool, 'row').swap(null, 'a', call());
-    expect(await schemas(newPool())).toEqual(['tenant']);
+    await pooled(pool, 'row').swap(null, 'a', call());
+    expect(await committed('pg_tables')).toContainEqual(
+      expect.objectContaining({ tablename: 'raftbeat_records', tableowner: 'owner' }),
+    );
     await expect.poll(() => lent).toBe(0);
     await pool.query('ROLLBACK');
   });
@@ -122,7 +122,7 @@ describe.skipIf(!(await hasPostgres()))('a transaction that the application leav
     ])('while it is %s, the table and the row are committed without it', async (_state, sql) => {
       const pool = await open();
       await leak(pool, sql);
-      expect(await inPostgres(pool, 'row').swap(null, 'a', call())).toBe(true);
+      expect(await pooled(pool, 'row').swap(null, 'a', call())).toBe(true);
       expect(await committed('raftbeat_records')).toEqual([{ name: 'row', value: 'a' }]);
       expect(await committed('orders')).toEqual([]);
       expect(process.emitWarning).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('transaction'), {
@@ -141,7 +141,7 @@ describe.skipIf(!(await hasPostgres()))('a transaction that the application leav
       ],
     ])('%s ends it despite polling, and the pool is then used again', async (_timeout, config, sql) => {
       const [admin, pool] = [newPool(), await open({ ...config, application_name: 'leaky' })];
-      const record = inPostgres(pool, 'row');
+      const record = pooled(pool, 'row');
       await record.swap(null, 'a', call());
       await leak(pool, `INSERT INTO orders VALUES (1); ${sql}`);
       const statesAfterRead = async () => {
@@ -159,11 +159,11 @@ describe.skipIf(!(await hasPostgres()))('a transaction that the application leav
     ])('the application can still end it with %s', async (end, orders) => {
       const pool = await open({ max: 1 });
       await leak(pool);
-      await inPostgres(pool, 'row').swap(null, 'a', call());
+      await pooled(pool, 'row').swap(null, 'a', call());
       await pool.query('INSERT INTO orders VALUES (2)');
       await pool.query(end);
       expect(await committed('orders')).toEqual(orders);
-      expect(await inPostgres(pool, 'row').read(call())).toBe('a');
+      expect(await pooled(pool, 'row').read(call())).toBe('a');
     });
   });
 
@@ -172,7 +172,7 @@ describe.skipIf(!(await hasPostgres()))('a transaction that the application leav
       'connect',
       (client) => void client.query('BEGIN; INSERT INTO orders VALUES (1)'),
     );
-    await inPostgres(pool, 'row').swap(null, 'a', call());
+    await pooled(pool, 'row').swap(null, 'a', call());
     expect([await committed('raftbeat_records'), await committed('orders')]).toEqual([
       [{ name: 'row', value: 'a' }],
       [],
@@ -186,7 +186,7 @@ describe.skipIf(!(await hasPostgres()))('a transaction that the application leav
     for (const replica of [stopped, running]) await replica.start();
     await stopped.stop();
     await leak(pool);
-    await inPostgres(pool, 'row').read(call());
+    await pooled(pool, 'row').read(call());
     expect([stopped, running].map((replica) => messages(replica, 'LEAKED_TRANSACTION').length)).toEqual([
       0, 1,
     ]);

@@ -1,5 +1,7 @@
 import { EventEmitter } from 'node:events';
 
+export const PUBLIC = { schema: 'public' };
+
 export const never = (): Promise<never> => new Promise(() => {});
 
 /** Returns a function that rejects as `pg` does for the SQLSTATE or system error `code`. */
@@ -19,8 +21,6 @@ export class FakeClient extends EventEmitter {
   isDestroyed = false;
   readyForQuery = true;
   status: string | null = 'I';
-  /** The schema in which this client's search path finds the table. */
-  schema = 'public';
   readonly #pool: FakePool;
 
   constructor(pool: FakePool, settings: object) {
@@ -50,7 +50,7 @@ export class FakeClient extends EventEmitter {
   async #run(text: string): Promise<unknown> {
     this.queries.push(text);
     await this.#pool.answer(this, text);
-    return { rows: text.includes('to_regclass') ? [{ found: this.schema }] : [] };
+    return { rows: [] };
   }
 
   getTransactionStatus(): string | null {
@@ -115,4 +115,14 @@ export class LendingPool extends FakePool {
     const release = (isBroken = false): void => void (isBroken ? client.end() : this.idle.push(client));
     return Object.assign(client, { release });
   }
+}
+
+/** Makes the pool's server reject each statement on raftbeat's table until it has been created. */
+export function withoutTable<Pool extends FakePool>(pool: Pool): Pool {
+  let exists = false;
+  pool.answer = (_, text) => {
+    exists ||= text.includes('CREATE TABLE');
+    return !exists && text.includes('raftbeat_records') && failing('42P01')();
+  };
+  return pool;
 }

@@ -8,10 +8,9 @@ import { cleanups } from '../../support/cleanups.js';
 import { gate, outcome } from '../../support/promises.js';
 import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 import { World } from '../../support/virtual/time.js';
-import { type FakeClient, FakePool, failing, LendingPool, never } from './fake-pg.js';
+import { type FakeClient, FakePool, failing, LendingPool, never, PUBLIC, withoutTable } from './fake-pg.js';
 
 const call = () => ({ signal: new AbortController().signal });
-const PUBLIC = { schema: 'public' };
 const messagesTo = (pool: FakePool): string[] => pool.clients.flatMap(({ queries }) => queries);
 /** The schema of the table in the pool's latest read. */
 const schemaRead = (pool: FakePool) =>
@@ -19,7 +18,7 @@ const schemaRead = (pool: FakePool) =>
     .flatMap((text) => /SELECT value FROM "(\w+)"/.exec(text)?.[1] ?? [])
     .at(-1);
 
-function lease(pool: FakePool, options?: PostgresOptions) {
+function lease(pool: FakePool, options: PostgresOptions = PUBLIC) {
   const warnings: RaftWarning['code'][] = [];
   const record = inPostgres(pool, 'lease', options).dedicated?.(({ code }) => warnings.push(code));
   cleanups.push(() => record?.close());
@@ -28,17 +27,15 @@ function lease(pool: FakePool, options?: PostgresOptions) {
 
 function replicaOn(pool: FakePool, leaderTimeoutMs = 1_000) {
   const world = new World();
-  const replica = new Replica({ record: inPostgres(pool, 'lease'), clock: world.host(), leaderTimeoutMs });
+  const replica = new Replica({
+    record: inPostgres(pool, 'lease', PUBLIC),
+    clock: world.host(),
+    leaderTimeoutMs,
+  });
   const warnings: RaftWarning[] = [];
   replica.on('warning', (warning) => warnings.push(warning));
   cleanups.push(() => world.settle(replica.stop(), 60_000));
   return { world, replica, warnings, start: () => world.settle(replica.start(), leaderTimeoutMs) };
-}
-
-/** Makes the search path of the pool's connections find the table in `schema`. */
-function withPath<Pool extends FakePool>(pool: Pool, schema: string | null): Pool {
-  pool.answer = (client) => Object.assign(client, { schema });
-  return pool;
 }
 
 /** Returns the settings that a message makes, and whether each ends with the message's transaction. */
@@ -51,11 +48,15 @@ function settingsIn(message: string): Record<string, { value: string; isLocal: b
 
 describe.each([
   ['a lease', () => new LendingPool(), lease],
-  ['a borrowed connection', () => new LendingPool(), (pool: FakePool) => inPostgres(pool, 'state')],
-  ['a connection outside the pool', () => new FakePool(), (pool: FakePool) => inPostgres(pool, 'state')],
+  ['a borrowed connection', () => new LendingPool(), (pool: FakePool) => inPostgres(pool, 'state', PUBLIC)],
+  [
+    'a connection outside the pool',
+    () => new FakePool(),
+    (pool: FakePool) => inPostgres(pool, 'state', PUBLIC),
+  ],
 ])('on %s,', (_, newPool, open) => {
   async function messagesOfEveryCall(): Promise<string[]> {
-    const pool = withPath(newPool(), null);
+    const pool = withoutTable(newPool());
     const record = open(pool);
     await record.read(call());
     await record.swap(null, 'a', call());
@@ -100,7 +101,7 @@ describe('the server gives up on a lock', () => {
 
   test('after 4 s for schedules', async () => {
     const [pool, cluster] = [new LendingPool(), new ScheduleCluster()];
-    void cluster.add({ record: inPostgres(pool, 'state') });
+    void cluster.add({ record: inPostgres(pool, 'state', PUBLIC) });
     await cluster.runTo(1.5);
     expect(lockTimeouts(pool)).toEqual(new Set(['4000']));
   });
@@ -135,7 +136,7 @@ describe("a lease's connection", () => {
       verify: (_: FakeClient, done: () => void) => steps.push('verify') && done(),
     });
     for (const event of ['connect', 'acquire', 'release', 'remove']) pool.on(event, () => steps.push(event));
-    const record = lease(pool, PUBLIC);
+    const record = lease(pool);
     for (const end of [() => pool.clients[0]?.emit('error', new Error('ECONNRESET')), record.close]) {
       await record.read(call());
       end();
@@ -194,7 +195,7 @@ describe('schedules', () => {
   test('discard each silent connection of the pool after 10 s', async () => {
     const [pool, cluster] = [Object.assign(new LendingPool(), { answer: never }), new ScheduleCluster()];
     pool.idle.push(new pool.Client({}), new pool.Client({}));
-    void cluster.add({ record: inPostgres(pool, 'state') });
+    void cluster.add({ record: inPostgres(pool, 'state', PUBLIC) });
     await cluster.runTo(0.1);
     const discardedAt = async (seconds: number) => {
       await cluster.runTo(seconds);
@@ -239,32 +240,12 @@ describe('schedules', () => {
   });
 });
 
-describe('the schema', () => {
-  test('is the `schema` option as written, whatever the search path', async () => {
-    const pool = withPath(new LendingPool(), 'tenant');
-    await lease(pool, { schema: 'Billing' }).read(call());
-    expect(schemaRead(pool)).toBe('Billing');
-    await inPostgres(pool, 'state', { schema: 'Shop' }).read(call());
-    expect(schemaRead(pool)).toBe('Shop');
-  });
-
-  test('is kept after a reconnect with another search path', async () => {
-    const pool = new LendingPool();
-    const record = lease(pool);
-    await record.read(call());
-    withPath(pool, 'tenant').clients[0]?.emit('error', new Error('ECONNRESET'));
-    await record.read(call());
-    expect([pool.logins, schemaRead(pool)]).toEqual([2, 'public']);
-  });
-
-  test('of one lease is not used by another pool, or by records with another `schema` option', async () => {
-    const [first, second] = [withPath(new LendingPool(), 'a'), withPath(new LendingPool(), 'b')];
-    await lease(first, { schema: 'fixed' }).read(call());
-    for (const open of [lease, (pool: FakePool) => inPostgres(pool, 'state')]) {
-      for (const pool of [first, second]) await open(pool).read(call());
-      expect([schemaRead(first), schemaRead(second)]).toEqual(['a', 'b']);
-    }
-  });
+test('the schema is the `schema` option as written', async () => {
+  const pool = new LendingPool();
+  await lease(pool, { schema: 'Billing' }).read(call());
+  expect(schemaRead(pool)).toBe('Billing');
+  await inPostgres(pool, 'state', { schema: 'Shop' }).read(call());
+  expect(schemaRead(pool)).toBe('Shop');
 });
 
 describe('with two pools in one process,', () => {
@@ -279,7 +260,7 @@ describe('with two pools in one process,', () => {
   test('a leaked transaction is reported to the running replicas of its own pool, or else to the process', async () => {
     const emitWarning = vi.spyOn(process, 'emitWarning').mockReturnValue();
     const [first, second] = [new LendingPool(), new LendingPool()];
-    const leases = [first, first, first, second].map((pool) => lease(pool, PUBLIC));
+    const leases = [first, first, first, second].map((pool, at) => lease(pool, { schema: `tenant${at}` }));
     leases[0]?.close();
     await leakTransaction(first);
     expect(emitWarning).not.toHaveBeenCalled();

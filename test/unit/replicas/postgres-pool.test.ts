@@ -2,9 +2,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type DedicatedRecord, inPostgres, Replica, type SharedRecord } from 'raftbeat/replicas';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { PoolBorrower } from '../../../src/replicas/postgres/pool-borrower.js';
 import { cleanups } from '../../support/cleanups.js';
-import { FakeClient, FakePool, failing, LendingPool, never } from './fake-pg.js';
+import { FakeClient, FakePool, failing, LendingPool, never, PUBLIC, withoutTable } from './fake-pg.js';
 
 const call = { signal: new AbortController().signal };
 const READ_ONLY = '25006';
@@ -12,11 +11,11 @@ const READ_ONLY = '25006';
 afterEach(() => void vi.restoreAllMocks());
 
 function pooled(pool: FakePool): SharedRecord {
-  return inPostgres(pool, 'schedules');
+  return inPostgres(pool, 'schedules', PUBLIC);
 }
 
 function dedicated(pool: FakePool, name = 'lease'): DedicatedRecord {
-  const record = inPostgres(pool, name).dedicated?.() as DedicatedRecord;
+  const record = inPostgres(pool, name, PUBLIC).dedicated?.() as DedicatedRecord;
   cleanups.push(() => record.close());
   return record;
 }
@@ -60,16 +59,6 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
     for (const _ of [1, 2]) await pooled(pool).read(call);
     expect(pool.clients).toHaveLength(1);
     expect(pool.idle.map((client) => client.listenerCount('error'))).toEqual([0]);
-  });
-
-  test('does not queue a query of the application behind a request that the pool has not served', async () => {
-    const query = vi.fn(async () => ({ rows: [{ found: 'tenant' }] }));
-    const pool = Object.assign(new LendingPool(), { query, beforeLending: never });
-    const borrower = new PoolBorrower(pool as never, () => {});
-    expect(await borrower.queryAsApplication('SELECT', call.signal)).toEqual([{ found: 'tenant' }]);
-    await timeOut({ read: ({ signal }) => borrower.query('SELECT', signal).then(() => null) });
-    await expect(borrower.queryAsApplication('SELECT', call.signal)).rejects.toThrow('no free connection');
-    expect(query).toHaveBeenCalledOnce();
   });
 
   test.each([
@@ -137,7 +126,7 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
     const aborted = Object.assign(new pool.Client({}), { status: null });
     pool.idle.push(aborted);
     pool.answer = (client) => client === aborted && failing('25P02')();
-    expect(await inPostgres(pool, 'schedules', { schema: 'public' }).read(new AbortController())).toBeNull();
+    expect(await inPostgres(pool, 'schedules', PUBLIC).read(new AbortController())).toBeNull();
     expect(emitWarning.mock.calls).toMatchObject([[expect.any(String), { code: 'LEAKED_TRANSACTION' }]]);
   });
 
@@ -178,7 +167,7 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
         throw new TypeError('this.native.getTransactionStatus is not a function');
       };
     });
-    await inPostgres(pool, 'schedules', { schema: 'public' }).read(call);
+    await inPostgres(pool, 'schedules', PUBLIC).read(call);
     expect(pool.idle[0]?.queries).toEqual([
       expect.stringContaining('transaction_timestamp'),
       expect.stringContaining('SELECT value'),
@@ -276,7 +265,7 @@ describe('a connection outside the pool', () => {
     const pool = new FakePool().on('acquire', (client) => {
       client.release = onRelease.mockImplementation(client.release.bind(client));
     });
-    await inPostgres(pool, 'schedules', { schema: 'public' }).read(new AbortController());
+    await inPostgres(pool, 'schedules', PUBLIC).read(new AbortController());
     await nextTurn();
     expect(onRelease).toHaveBeenCalledOnce();
   });
@@ -290,7 +279,7 @@ describe('a connection outside the pool', () => {
     pool.on('connect', (client) => client.query('connect')).on('remove', () => steps.push('remove'));
     pool.answer = (_, text) => steps.push(text.includes('SELECT value') ? 'read' : text);
     const controller = new AbortController();
-    await inPostgres(pool, 'schedules', { schema: 'public' }).read(controller);
+    await inPostgres(pool, 'schedules', PUBLIC).read(controller);
     controller.abort();
     await nextTurn();
     expect(steps).toEqual(['onConnect', 'connect', 'verify', 'read', 'remove']);
@@ -298,7 +287,7 @@ describe('a connection outside the pool', () => {
 
   test("rolls back a transaction that one of the pool's hooks has left open, before it writes", async () => {
     const pool = new FakePool({ onConnect: (client: FakeClient) => Object.assign(client, { status: 'T' }) });
-    await inPostgres(pool, 'schedules', { schema: 'public' }).swap('a', 'b', new AbortController());
+    await inPostgres(pool, 'schedules', PUBLIC).swap('a', 'b', new AbortController());
     expect(pool.clients[0]?.queries).toEqual(['ROLLBACK', expect.stringContaining('UPDATE')]);
   });
 
@@ -363,7 +352,7 @@ describe('pipeline mode', () => {
 
   test('with pg-native, start() rejects without logging in', async () => {
     const pool = pipelining(true);
-    const replica = new Replica({ record: inPostgres(pool, 'lease') });
+    const replica = new Replica({ record: inPostgres(pool, 'lease', PUBLIC) });
     await expect(replica.start()).rejects.toMatchObject(UNSUPPORTED);
     expect(pool.logins).toBe(0);
   });
@@ -431,53 +420,41 @@ describe('PostgreSQL errors', () => {
     const value = 'a'.repeat(2_000);
     const query = async (text: string) => (text.includes('sha256') ? failing(code)() : { rows: [{ value }] });
     vi.spyOn(FakeClient.prototype, 'query').mockImplementation(query);
-    const record = inPostgres(new LendingPool(), 'schedules', { schema: 'public' });
+    const record = inPostgres(new LendingPool(), 'schedules', PUBLIC);
     await record.read(call);
     expect(await record.read(call).catch((error) => error.code)).toBe(result === 'fails' ? code : value);
   });
-
-  test('a missing-table error makes the adapter look for the table again', async () => {
-    const pool = new LendingPool();
-    await pooled(pool).read(call);
-    pool.on('acquire', (client: FakeClient) => Object.assign(client, { schema: 'moved' }));
-    pool.answer = (_, text) => text.includes('"public".') && failing('42P01')();
-    expect(await pooled(pool).read(call)).toBeNull();
-    expect(pool.clients.at(-1)?.queries.at(-1)).toContain('"moved".raftbeat_records');
-  });
 });
 
-describe('once a lease has found the PostgreSQL schema,', () => {
-  /**
-   * Lets a lease find the table in the schema `public`, and then changes the search path. Then calls `open`
-   * to get a PostgreSQL adapter, and returns the schema in which that adapter runs its queries.
-   */
-  async function schemaOf(pool: LendingPool, open: () => SharedRecord): Promise<string | undefined> {
-    dedicated(pool, 'not connected yet');
-    await dedicated(pool).read(call);
-    let schema: string | undefined;
-    pool.answer = (client, text) => {
-      client.schema = 'tenant';
-      schema ??= /FROM "(\w+)"/.exec(text)?.[1];
-    };
-    await open().read(call);
-    return schema;
-  }
-
+describe('a missing table', () => {
   test.each([
-    ['a pooled adapter', pooled],
-    ['another lease', (pool: FakePool) => dedicated(pool, 'another')],
-  ])('%s uses the same schema, even if the search path has changed', async (_, open) => {
+    ["a lease's connection", dedicated],
+    ['a borrowed connection', pooled],
+  ])('is created on %s without another login', async (_, open) => {
+    const pool = withoutTable(new LendingPool());
+    expect([await open(pool).read(call), pool.clients.length]).toEqual([null, 1]);
+  });
+
+  test('is created outside the pool, even if each call has time for only one login', async () => {
+    const pool = withoutTable(new FakePool());
+    const allowOneLogin = (): void => {
+      const last = pool.logins + 1;
+      pool.logIn = async () => pool.logins > last && never();
+    };
+    for (const _ of ['SELECT', 'CREATE']) {
+      allowOneLogin();
+      await timeOut(pooled(pool));
+    }
+    allowOneLogin();
+    expect(await pooled(pool).read(call)).toBeNull();
+  });
+
+  test('that the role may not create is used as soon as an administrator has created it', async () => {
     const pool = new LendingPool();
-    expect(await schemaOf(pool, () => open(pool))).toBe('public');
-  });
-
-  test('a pooled adapter looks up the schema again if the pool has an `acquire` listener', async () => {
-    const pool = new LendingPool().on('acquire', () => {});
-    expect(await schemaOf(pool, () => pooled(pool))).toBe('tenant');
-  });
-
-  test('if the pool has a `verify` hook, a second lease looks up the schema again', async () => {
-    const pool = new LendingPool({ verify: (_: FakeClient, done: () => void) => done() });
-    expect(await schemaOf(pool, () => dedicated(pool, 'another'))).toBe('tenant');
+    let exists = false;
+    pool.answer = (_, text) => (text.includes('CREATE') ? failing('42501')() : exists || failing('42P01')());
+    await expect(pooled(pool).read(call)).rejects.toMatchObject({ code: 'STORE_FAILED' });
+    exists = true;
+    expect(await pooled(pool).read(call)).toBeNull();
   });
 });

@@ -6,13 +6,15 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { cleanups } from '../../support/cleanups.js';
 import { seeds } from '../../support/sweeps.js';
-import { FakePool, failing, never } from './fake-pg.js';
+import { FakePool, failing, never, PUBLIC } from './fake-pg.js';
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 function leaseOn(pool: FakePool, name = 'lease') {
   const warnings: RaftWarning[] = [];
-  const record = inPostgres(pool, name).dedicated?.((warning) => warnings.push(warning)) as DedicatedRecord;
+  const record = inPostgres(pool, name, PUBLIC).dedicated?.((warning) =>
+    warnings.push(warning),
+  ) as DedicatedRecord;
   cleanups.push(() => record.close());
   /**
    * Makes one call with a time limit of one second, and advances the clock by one second. Returns `ok` or the
@@ -216,10 +218,22 @@ describe("a lease's database connection", () => {
 
 describe('inPostgres', () => {
   test('rejects an object that is not a pool, and explains how to get a pool from TypeORM, Drizzle, Knex and Prisma', () => {
-    expect(() => inPostgres({} as never, 'lease')).toThrow(/TypeORM.*Drizzle.*Knex.*Prisma/);
+    expect(() => inPostgres({} as never, 'lease', PUBLIC)).toThrow(/TypeORM.*Drizzle.*Knex.*Prisma/);
   });
 
-  test.each(['', 'a\0b', 'é'.repeat(32), 7])('rejects the schema %j', (schema) => {
+  test.each([undefined, null, {}, { schema: undefined }, { shema: 'app' }, 'public'])(
+    'rejects the options %j, and says how to find the schema',
+    (options) => {
+      expect(() => inPostgres(new FakePool(), 'lease', options as never)).toThrow(
+        expect.objectContaining({
+          code: 'BAD_OPTION',
+          message: expect.stringMatching(/requires the `schema` option.*SELECT schemaname, name/),
+        }),
+      );
+    },
+  );
+
+  test.each(['', 'a\0b', 'é'.repeat(32), 7, null])('rejects the schema %j', (schema) => {
     expect(() => inPostgres(new FakePool(), 'lease', { schema } as never)).toThrow(/^schema: /);
   });
 
@@ -227,7 +241,7 @@ describe('inPostgres', () => {
     ['a client, which cannot open further connections', { query() {} }],
     ['an object without a query method', { Client: class {} }],
   ])('rejects %s', (_, pool) => {
-    expect(() => inPostgres(pool as never, 'lease')).toThrow(/^pool must be a Pool/);
+    expect(() => inPostgres(pool as never, 'lease', PUBLIC)).toThrow(/^pool must be a Pool/);
   });
 
   test.each([
@@ -235,7 +249,7 @@ describe('inPostgres', () => {
     ['longer than 500 characters', 'a'.repeat(501)],
     ['not a string', 7],
   ])('rejects a name that is %s', (_, name) => {
-    expect(() => inPostgres(new FakePool(), name as never)).toThrow(/^name: /);
+    expect(() => inPostgres(new FakePool(), name as never, PUBLIC)).toThrow(/^name: /);
   });
 
   test('accepts a name of 500 characters and a schema of 63 bytes', () => {
@@ -246,12 +260,12 @@ describe('inPostgres', () => {
     const pool = new FakePool();
     const record = inPostgres(pool, 'a', { schema: 'x' });
     expect(inPostgres(pool, 'a', { schema: 'x' })).toBe(record);
-    expect([inPostgres(pool, 'a'), inPostgres(pool, 'b', { schema: 'x' })]).not.toContain(record);
+    expect([inPostgres(pool, 'a', PUBLIC), inPostgres(pool, 'b', { schema: 'x' })]).not.toContain(record);
   });
 
   test('works with a pool wrapper that has no connect method', async () => {
     const pool = new FakePool();
-    expect(await inPostgres(pool, 'a').read(new AbortController())).toBeNull();
+    expect(await inPostgres(pool, 'a', PUBLIC).read(new AbortController())).toBeNull();
     expect(pool.open).toEqual([]);
   });
 });

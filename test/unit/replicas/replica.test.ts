@@ -258,7 +258,9 @@ describe('replica input validation', () => {
   });
 
   test('inPostgres rejects a connection string without showing its password', () => {
-    expect(() => inPostgres('postgres://app:hunter2@127.0.0.1/app' as never, 'billing')).toThrow(
+    expect(() =>
+      inPostgres('postgres://app:hunter2@127.0.0.1/app' as never, 'billing', { schema: 'public' }),
+    ).toThrow(
       expect.objectContaining({ code: 'BAD_OPTION', message: expect.not.stringContaining('hunter2') }),
     );
   });

@@ -33,7 +33,7 @@ type Part = keyof typeof PARTS;
 
 /** These files are left out, because only tests against a real server can detect their mutants. */
 const NEEDS_SERVER =
-  '!src/replicas/{postgres/@(driver|lease-row|pooled-row|sql|table|transaction),mysql/@(connection|errors|index|row|sql),kubernetes/api}.ts';
+  '!src/replicas/{postgres/@(driver|sql|table|transaction),mysql/@(connection|errors|index|row|sql),kubernetes/api}.ts';
 
 // Some mutants are killed only by a case that `npm test` leaves to the `sweeps` part.
 process.env['SWEEPS'] ??= 'all';
