@@ -78,7 +78,7 @@ describe('a replica whose schedules are all on ended pools', () => {
       for (const { replica } of [script, other])
         replica
           .on('error', () => {})
-          .whileLeader(fail)
+          .whileLeader(fail, { retry: false })
           .catch(() => {});
       await world.run(TIMEOUT / 2);
       const third = world.start();

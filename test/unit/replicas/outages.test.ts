@@ -163,7 +163,7 @@ describe('a leading replica', () => {
     const [{ replica }] = await world.pair();
     const [onError, cause] = [vi.fn(), new Error('no invoices')];
     replica.on('error', onError);
-    void replica.whileLeader(vi.fn().mockRejectedValueOnce(cause), { retry: true });
+    void replica.whileLeader(vi.fn().mockRejectedValueOnce(cause));
     await world.run(10);
     expect(onError.mock.calls).toMatchObject([[{ cause }]]);
   });

@@ -65,7 +65,7 @@ test('a replica with priority 0 does not request a turn from a leader whose job 
   const world = new ReplicaCluster();
   const worker = world.start().replica.on('error', () => {});
   await world.run(2 * TIMEOUT);
-  void worker.whileLeader(() => Promise.reject(new Error('broken')), { retry: true });
+  void worker.whileLeader(() => Promise.reject(new Error('broken')));
   // The first failure causes one handover, even without another replica. Wait until its cooldown has ended.
   await world.run(70 * TIMEOUT);
   const { term } = worker;

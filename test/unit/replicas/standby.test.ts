@@ -159,7 +159,7 @@ test('a winner that may no longer lead releases the lease unannounced, and start
 test('a standby does not ask for the turn of a failing leader until it may lead', async () => {
   const { world, replica } = await start(true);
   const standby = await start(false, {}, world);
-  void replica.whileLeader(() => Promise.reject(new Error('broken')), { retry: true });
+  void replica.whileLeader(() => Promise.reject(new Error('broken')));
   await world.run(10 * TIMEOUT);
   const leaderships = world.tokens.length;
   await world.run(70 * TIMEOUT);

@@ -19,14 +19,14 @@ async function withOneAbleReplica(size: number, seed: number) {
     cluster.start();
     await cluster.run(cluster.random.next() * TIMEOUT);
   }
-  void able.whileLeader(untilAborted, { retry: true });
-  able.whileLeader(fail).catch(ignore);
+  void able.whileLeader(untilAborted);
+  able.whileLeader(fail, { retry: false }).catch(ignore);
   await cluster.run((1 + cluster.random.next()) * TIMEOUT);
   const leaders = [cluster.leader?.replica.label];
   for (const { replica } of cluster.processes) {
     replica.on('error', ignore);
     replica.on('makeLeader', () => void (replica.isLeader() && leaders.push(replica.label)));
-    if (replica !== able) void replica.whileLeader(fail, { retry: true });
+    if (replica !== able) void replica.whileLeader(fail);
   }
   return { cluster, able, leaders };
 }
@@ -61,7 +61,7 @@ test.each(seeds(20))(
       const process = cluster.start();
       process.link = () => ({ requestMs: 1 + cluster.random.below(20) });
       const job = count < 5 ? fail : () => ++runs === 1 && error.shut.then(fail);
-      void process.replica.on('error', ignore).whileLeader(job, { retry: true });
+      void process.replica.on('error', ignore).whileLeader(job);
       await cluster.run((2 + cluster.random.next()) * TIMEOUT);
     }
     await cluster.run(80 * TIMEOUT);
