@@ -5,7 +5,6 @@ import type { ReplicaOptions } from '../replicas/options.js';
 import type { SharedRecord } from '../replicas/record.js';
 import { Replica } from '../replicas/replica.js';
 import { SCHEDULES_RECORD } from '../replicas/schedules-record.js';
-import { ignoredValues } from '../schedule/option-rules.js';
 import { resolveSchedule } from '../schedule/options.js';
 import { startSchedule } from '../schedule/start.js';
 import type { ScheduleContext, ScheduleOptions } from '../schedule/types.js';
@@ -63,9 +62,6 @@ export async function startJobs(options: ReplicaOptions): Promise<Jobs> {
   const hasStopped = (): boolean => generation() !== firstGeneration && !replica.metrics().isRunning;
   const schedule: Jobs['schedule'] = (given, job) => {
     const resolved = resolveSchedule(given);
-    // These two only warn, because earlier versions accepted them as unknown options.
-    const invalid = ignoredValues(given).find(({ name }) => name !== 'maxAbandoned' && name !== 'firstRun');
-    if (invalid !== undefined) throw new RaftError('BAD_OPTION', invalid.problem);
     const { name, record = recordBeside(lease, name) } = resolved;
     // A signal can stop the replica while the program is still starting. A schedule would keep that process alive.
     if (hasStopped()) {
@@ -74,7 +70,7 @@ export async function startJobs(options: ReplicaOptions): Promise<Jobs> {
     }
     // This rejects only if the replica fails. Leave that unhandled, so that the process ends instead of
     // serving without its jobs.
-    void startSchedule(replica, given, { ...resolved, record }, job);
+    void startSchedule(replica, { ...resolved, record }, job);
   };
   warnOfSecondStart(replica, options);
   await replica.start();

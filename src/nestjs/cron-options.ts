@@ -2,7 +2,8 @@
 import { RaftError, shortText } from '../core/errors.js';
 import { Calendar } from '../schedule/calendar/calendar.js';
 import { formatInterval, isInterval } from '../schedule/calendar/interval.js';
-import { checkValues, ignoredValues, SETTING_NAMES } from '../schedule/option-rules.js';
+import { refuseOtherDialects } from '../schedule/calendar/misreads.js';
+import { checkScheduleOptions, SETTING_NAMES } from '../schedule/option-rules.js';
 import { resolveSchedule } from '../schedule/options.js';
 import type { ScheduleOptions } from '../schedule/types.js';
 import type { JobMethod } from './discovery.js';
@@ -44,12 +45,18 @@ export function scheduleOptionsOf(
     cron,
     timeZone: chosen.timeZone ?? (isInterval(cron) ? 'UTC' : hostTimeZone()),
   };
-  resolveSchedule(result);
-  if (typeof record !== 'function') checkValues({ ...result, record });
-  // `schedule` only warns about these values, and would then retry a job that did not ask for it.
-  const [ignored] = ignoredValues(result);
-  if (ignored !== undefined) reject(ignored.problem);
-  return isInterval(cron) ? result : { ...result, cron: withDayWildcards(withSundayAsSeven(cron)) };
+  const translated = { ...result, cron: translate(result) };
+  resolveSchedule(translated);
+  if (typeof record !== 'function') checkScheduleOptions({ ...translated, record });
+  return translated;
+}
+
+/** Returns the expression that runs here when `cron` runs with `@Cron`. */
+function translate({ cron, timeZone = 'UTC' }: ScheduleOptions): string {
+  new Calendar(cron, timeZone); // An error must quote the expression as it was written.
+  if (isInterval(cron)) return cron;
+  refuseOtherDialects(cron);
+  return withDayWildcards(withSundayAsSeven(cron));
 }
 
 function intervalOf(given: unknown): string {

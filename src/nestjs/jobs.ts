@@ -105,7 +105,7 @@ export class Jobs {
   /** Like `schedule`, but its log line does not ask for `start()`, which this module calls. */
   async #schedule(options: ScheduleOptions, call: Job['call']): Promise<void> {
     checkTarget(this.#elector);
-    await startSchedule(this.#elector, options, resolveSchedule(options), call, { startsElector: true });
+    await startSchedule(this.#elector, resolveSchedule(options), call, { startsElector: true });
   }
 }
 

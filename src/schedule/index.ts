@@ -46,5 +46,5 @@ export async function schedule(
   job: (context: ScheduleContext) => unknown,
 ): Promise<void> {
   checkTarget(raft);
-  await startSchedule(raft, options, resolveSchedule(options), job);
+  await startSchedule(raft, resolveSchedule(options), job);
 }

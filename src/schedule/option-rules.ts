@@ -1,5 +1,6 @@
 // The one table of a schedule's options, for `schedule` and for the NestJS module.
-import { checkOption, shortText } from '../core/errors.js';
+import { checkOption, RaftError } from '../core/errors.js';
+import { isMisspelling } from '../runtime/options/unknown-options.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
 import { HISTORY_MODES, type HistoryMode } from './state/recent.js';
 import type { ScheduleOptions } from './types.js';
@@ -9,11 +10,6 @@ const MAX_RETRY_DELAY_MS = 366 * 86_400_000;
 interface Rule {
   /** Absent if `Calendar` validates the option. */
   readonly check?: readonly [isValid: (value: unknown) => boolean, expected: string];
-  /**
-   * What `schedule` does if the value is invalid. It only warns then, because an application's own configuration
-   * may have a field of the same name. Without a fallback, it rejects.
-   */
-  readonly fallback?: string;
   /** Whether it makes sense to set one value for all schedules of a service. */
   readonly isSetting?: true;
 }
@@ -29,7 +25,6 @@ const RULES: Readonly<Record<keyof ScheduleOptions, Rule>> = {
   retryDelaysMs: {
     isSetting: true,
     check: [isDelayList, 'a list of delays from 0 ms to one year, such as [60_000, 600_000]'],
-    fallback: 'uses the default backoff',
   },
   catchUp: {
     isSetting: true,
@@ -41,7 +36,6 @@ const RULES: Readonly<Record<keyof ScheduleOptions, Rule>> = {
   firstRun: {
     isSetting: true,
     check: [(value) => value === 'when-due' || value === 'at-startup', "'when-due' or 'at-startup'"],
-    fallback: 'makes no run at startup',
   },
   timeoutMs: { isSetting: true, check: [isPositive, 'a positive number'] },
   maxAbandoned: {
@@ -50,7 +44,6 @@ const RULES: Readonly<Record<keyof ScheduleOptions, Rule>> = {
       (count) => count === Infinity || (Number.isInteger(count) && Number(count) >= 0),
       'a non-negative integer or Infinity',
     ],
-    fallback: 'abandons no call',
   },
   runLeaseMs: {
     isSetting: true,
@@ -58,71 +51,68 @@ const RULES: Readonly<Record<keyof ScheduleOptions, Rule>> = {
       (ms) => ms === 0 || (isPositive(ms) && ms < Infinity),
       'a finite number of ms, or 0 for no run lease',
     ],
-    fallback: 'has no run lease',
   },
   history: {
     isSetting: true,
     check: [(mode) => HISTORY_MODES.includes(mode as HistoryMode), "'full', 'no-errors' or 'none'"],
-    fallback: 'keeps its history without errors',
   },
   signal: { check: [(signal) => typeof Object(signal).aborted === 'boolean', 'an AbortSignal'] },
   record: { check: [isRecord, 'a SharedRecord, such as the result of inPostgres(pool, name)'] },
 };
 
-export const OPTION_NAMES: readonly string[] = Object.keys(RULES);
+/** The names of options in other schedulers and queues, in lower case, and what to write here. */
+const FOREIGN_NAMES: ReadonlyMap<string, keyof ScheduleOptions> = new Map([
+  ['tz', 'timeZone'],
+  ['zone', 'timeZone'],
+  ['utcoffset', 'timeZone'],
+  ['pattern', 'cron'],
+  ['crontime', 'cron'],
+  ['every', 'cron'],
+  ['interval', 'cron'],
+  ['attempts', 'maxAttempts'],
+  ['retry', 'maxAttempts'],
+  ['retries', 'maxAttempts'],
+  ['maxretries', 'maxAttempts'],
+  ['retrylimit', 'maxAttempts'],
+  ['backoff', 'retryDelaysMs'],
+  ['retrydelay', 'retryDelaysMs'],
+  ['runoninit', 'firstRun'],
+  ['immediately', 'firstRun'],
+]);
+
+const OPTION_NAMES: readonly string[] = Object.keys(RULES);
 export const SETTING_NAMES: readonly string[] = Object.entries(RULES).flatMap(([name, { isSetting }]) =>
   isSetting ? name : [],
 );
 
-export interface IgnoredValue {
-  readonly name: string;
-  readonly problem: string;
-  readonly fallback: string;
-}
-
-/** @throws RaftError `BAD_OPTION` for an invalid value that has no fallback */
-export function checkValues(options: object): void {
-  for (const { name, value, expected, fallback } of invalidValues(options)) {
+/** @throws RaftError `BAD_OPTION` for an unknown option or an invalid value */
+export function checkScheduleOptions(options: object): void {
+  // An option that is undefined asks for nothing.
+  for (const [name, value] of Object.entries(options))
+    if (!Object.hasOwn(RULES, name) && value !== undefined) throw unknownOption(name);
+  for (const [name, { check }] of Object.entries(RULES)) {
+    const value: unknown = Reflect.get(options, name);
+    if (check === undefined || (value === undefined && name !== 'name')) continue;
+    const [isValid, expected] = check;
     // Leave a record out of the message, because a pool passed by mistake contains a password.
-    if (name === 'record') checkOption(name, false, expected);
-    if (fallback === undefined) checkOption(name, false, expected, value);
+    if (name === 'record') checkOption(name, isValid(value), expected);
+    else checkOption(name, isValid(value), expected, value);
   }
 }
 
-/** Returns the invalid values that have a fallback. */
-export function ignoredValues(options: object): readonly IgnoredValue[] {
-  return invalidValues(options).flatMap(({ name, value, expected, fallback }) =>
-    fallback === undefined
-      ? []
-      : { name, problem: `${name} must be ${expected}, got ${shortText(value)}`, fallback },
-  );
-}
-
-/** Returns the fields of `options` that are not in the table. */
-export function unknownOptions(options: object): object {
-  return Object.fromEntries(Object.entries(options).filter(([name]) => !Object.hasOwn(RULES, name)));
+function unknownOption(name: string): RaftError {
+  const intended =
+    FOREIGN_NAMES.get(name.toLowerCase()) ?? OPTION_NAMES.find((known) => isMisspelling(name, known));
+  const advice =
+    intended === undefined
+      ? `remove it. The options are ${OPTION_NAMES.join(', ')}`
+      : `did you mean "${intended}"?${intended === 'maxAttempts' ? ' It counts the first attempt too' : ''}`;
+  return new RaftError('BAD_OPTION', `schedule has no option ${JSON.stringify(name)}; ${advice}`);
 }
 
 /** Returns NaN for an invalid value. */
 export function maxCatchUpOf(catchUp: unknown): number {
   return typeof catchUp === 'number' ? catchUp : ({ none: 0, latest: 1 }[String(catchUp)] ?? Number.NaN);
-}
-
-interface InvalidValue {
-  readonly name: string;
-  readonly value: unknown;
-  readonly expected: string;
-  readonly fallback: string | undefined;
-}
-
-function invalidValues(options: object): readonly InvalidValue[] {
-  return Object.entries(RULES).flatMap(([name, { check, fallback }]) => {
-    const value: unknown = Reflect.get(options, name);
-    const isOmitted = value === undefined && name !== 'name';
-    return check === undefined || isOmitted || check[0](value)
-      ? []
-      : { name, value, expected: check[1], fallback };
-  });
 }
 
 function isPositive(value: unknown): value is number {

@@ -1,7 +1,7 @@
 import { checkOption } from '../core/errors.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { Calendar } from './calendar/calendar.js';
-import { checkValues, ignoredValues, maxCatchUpOf, unknownOptions } from './option-rules.js';
+import { refuseMisreads } from './calendar/misreads.js';
+import { checkScheduleOptions, maxCatchUpOf } from './option-rules.js';
 import type { HistoryMode } from './state/recent.js';
 import type { ScheduleOptions } from './types.js';
 
@@ -34,14 +34,7 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     'an object with name and cron',
     options,
   );
-  // Reject a likely misspelling of these two. node-cron and croner use the spelling `timezone`, and ignoring that
-  // option would silently run the schedule in UTC.
-  checkUnknownOptions('schedule', unknownOptions(options), {
-    timeZone: options.timeZone,
-    maxAttempts: options.maxAttempts,
-  });
-  checkValues(options);
-  const ignored = new Set(ignoredValues(options).map(({ name }) => name));
+  checkScheduleOptions(options);
   const {
     name,
     cron,
@@ -52,22 +45,22 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     timeoutMs = Infinity,
     signal,
   } = options;
-  const given = ignored.has('retryDelaysMs') ? undefined : options.retryDelaysMs;
-  const retryDelaysMs = given ?? (maxAttempts === undefined ? DEFAULT_RETRY_DELAYS_MS : []);
+  const calendar = new Calendar(cron, timeZone);
+  refuseMisreads(cron, timeZone);
+  const retryDelaysMs = options.retryDelaysMs ?? (maxAttempts === undefined ? DEFAULT_RETRY_DELAYS_MS : []);
   return {
     name,
-    calendar: new Calendar(cron, timeZone),
+    calendar,
     record,
     maxAttempts: maxAttempts ?? retryDelaysMs.length + 1,
     excusesHandovers: maxAttempts === undefined,
     retryDelaysMs: [...retryDelaysMs],
-    // An unknown value could be a failed attempt to keep errors out of the state.
-    historyMode: ignored.has('history') ? 'no-errors' : options.history,
+    historyMode: options.history,
     maxCatchUp: maxCatchUpOf(catchUp),
     runsAtStartup: options.firstRun === 'at-startup',
     timeoutMs,
-    maxAbandoned: ignored.has('maxAbandoned') ? 0 : (options.maxAbandoned ?? 0),
-    runLeaseMs: ignored.has('runLeaseMs') ? undefined : options.runLeaseMs,
+    maxAbandoned: options.maxAbandoned ?? 0,
+    runLeaseMs: options.runLeaseMs,
     signal,
   };
 }

@@ -37,8 +37,6 @@ export interface Shared {
   readonly throttle: RejectionThrottle;
   readonly leasedRuns: LeasedRuns;
   readonly failedRuns: FailedRuns;
-  /** The unknown options that have been reported, unless they look like misspellings. */
-  readonly reportedOptions: Set<string>;
   readonly registryWrites: CallLimit;
   readonly records: WeakMap<SharedRecord, RecordStore>;
   /**
@@ -271,7 +269,6 @@ export function sharedOf(host: ScheduleHost): Shared {
     throttle: new RejectionThrottle(clock),
     leasedRuns: host.leasedRuns,
     failedRuns: new FailedRuns(host.warn),
-    reportedOptions: new Set(),
     registryWrites: new CallLimit(MAX_REGISTRY_WRITES),
     records: new WeakMap(),
     registrations: new Map(),

@@ -1,26 +1,21 @@
 import { checkOption } from '../core/errors.js';
-import { isMisspelling } from '../runtime/options/unknown-options.js';
 import type { JobFault } from '../wire/metrics-reply.js';
-import { findMisreads } from './calendar/misreads.js';
+import { findTwoDayFields } from './calendar/misreads.js';
 import { controlSchedule, type ScheduleControl } from './control.js';
 import { Hosted } from './hosted.js';
-import { ignoredValues, OPTION_NAMES, unknownOptions } from './option-rules.js';
 import type { ResolvedSchedule } from './options.js';
 import { type Registration, register, type ScheduleTarget } from './registration.js';
 import { iso } from './reporting/reports.js';
 import { Runner } from './running/runner.js';
-import type { ScheduleOptions } from './types.js';
 
 /**
  * Registers a schedule, and runs it until it ends.
  *
- * @param options the options as the application gave them, for warnings
  * @param startsElector whether the caller starts `raft` next, so that the application need not call `start()`
  * @throws RaftError `BAD_OPTION` synchronously. The promise rejects only if the elector fails
  */
 export function startSchedule(
   raft: ScheduleTarget,
-  options: ScheduleOptions,
   resolved: ResolvedSchedule,
   job: Registration['job'],
   { startsElector = false }: { readonly startsElector?: boolean } = {},
@@ -28,12 +23,11 @@ export function startSchedule(
   checkOption('job', typeof job === 'function', 'a function', job);
   const control = (): ScheduleControl => controlSchedule(raft, resolved.name);
   const needsStart = !startsElector && !raft.internalScheduling.isStarted();
-  return run(raft, options, register(raft, resolved, job), control, needsStart);
+  return run(raft, register(raft, resolved, job), control, needsStart);
 }
 
 async function run(
   raft: ScheduleTarget,
-  options: ScheduleOptions,
   registration: Registration,
   control: () => ScheduleControl,
   needsStart: boolean,
@@ -45,7 +39,7 @@ async function run(
   host.schedules.set(name, new Hosted(registration, { namePrefix, fault, control }));
   try {
     announce(raft, registration, needsStart);
-    warnOfOptions(options, registration);
+    warnOfOptions(registration);
     await runTask(signal, (hooks) => {
       runner = new Runner(registration, hooks);
       return runner;
@@ -59,28 +53,12 @@ async function run(
   }
 }
 
-function warnOfOptions(
-  options: ScheduleOptions,
-  { reports, shared, maxAbandoned, timeoutMs }: Registration,
-): void {
+function warnOfOptions({ reports, maxAbandoned, timeoutMs }: Registration): void {
   if (maxAbandoned > 0 && timeoutMs === Infinity)
     reports.warn('SUSPICIOUS_VALUE', 'has maxAbandoned but no timeoutMs, so it never abandons a call');
-  for (const { fallback, problem } of ignoredValues(options))
-    reports.warn('UNKNOWN_OPTION', `${fallback}, because ${problem}`);
-  for (const name of Object.keys(unknownOptions(options))) {
-    const text = `ignores the unknown option ${JSON.stringify(name)}`;
-    const intended = OPTION_NAMES.find((known) => isMisspelling(name, known));
-    // An application may pass the same field of its own with each of a thousand schedules.
-    if (intended !== undefined) reports.warn('UNKNOWN_OPTION', `${text}; did you mean "${intended}"?`);
-    else if (!shared.reportedOptions.has(name)) reports.warn('UNKNOWN_OPTION', text);
-    shared.reportedOptions.add(name);
-  }
 }
 
-/**
- * Logs the next run, and warns about likely mistakes. A valid but unintended expression or time zone would
- * otherwise go unnoticed.
- */
+/** Logs the next run, because a valid but unintended expression or time zone would otherwise go unnoticed. */
 function announce(
   raft: ScheduleTarget,
   { name, calendar, clock, reports, signal }: Registration,
@@ -90,7 +68,8 @@ function announce(
   // An aborted signal is the way to check an expression, or to get the controls of a removed schedule.
   const willRun = signal?.aborted !== true;
   const runs = willRun ? 'next runs' : 'would run';
-  for (const misread of findMisreads(calendar.cron, calendar.timeZone))
+  const misread = findTwoDayFields(calendar.cron);
+  if (misread !== null)
     reports.warn('SCHEDULE_AMBIGUOUS', `${misread}. As written, it ${runs} at ${upcoming(3)}`);
   if (!willRun) return;
   const definition = `${JSON.stringify(calendar.cron)} in ${calendar.timeZone}`;

@@ -3,10 +3,7 @@ import type { SharedRecord } from '../replicas/record.js';
 /**
  * Options of {@link schedule}.
  *
- * Most invalid values are a `BAD_OPTION` error, and so is a misspelling of `timeZone` or `maxAttempts`. Other
- * unknown options, and an invalid `firstRun` or `maxAbandoned`, get an `UNKNOWN_OPTION` warning that says what
- * the schedule does instead. For an invalid `runLeaseMs`, `retryDelaysMs` or `history`, `schedule` warns and
- * `jobs.schedule` throws.
+ * An unknown option or an invalid value is a `BAD_OPTION` error.
  */
 export interface ScheduleOptions {
   /**
@@ -18,14 +15,15 @@ export interface ScheduleOptions {
    *
    * An expression has five fields, or six if the first is the seconds. It may use `?`, `L`, steps, and short or
    * full names, but no year. Sunday is 0 or 7. Either day field is enough, unless the weekday starts with `+`. A
-   * step is not an interval: `0/59` in the minutes means minutes 0 and 59 of every hour.
+   * step is not an interval: `0/59` in the minutes means minutes 0 and 59 of every hour. An expression
+   * that other schedulers read differently is rejected, with a spelling for each reading.
    *
    * An interval takes the units `d`, `h`, `m` and `s`, and must total whole seconds. It is due at its multiples
    * since 1970, so a restart does not move it.
    */
   readonly cron: string;
   /**
-   * The IANA time zone of `cron`. It does not affect an interval.
+   * The IANA time zone of `cron`, not an abbreviation such as `EST`. It does not affect an interval.
    *
    * The zone's rules come from Node. After they change, the first deploy on a newer Node can repeat the latest
    * run, with another `scheduledAt`.

@@ -58,8 +58,8 @@ export interface RaftWarning {
    *   renew its run lease (`runLeaseMs`). The message includes the database's error.
    * - `SCHEDULE_ABANDONED`: a schedule has stopped waiting for a call that outlasted `timeoutMs`, or such a call
    *   has ended since. See `maxAbandoned`.
-   * - `SCHEDULE_AMBIGUOUS`: a cron expression or time zone is valid, but probably does not mean what was
-   *   intended.
+   * - `SCHEDULE_AMBIGUOUS`: a cron expression has both a day of the month and a weekday, and runs when either
+   *   matches.
    * - `SCHEDULE_CLOCK_SKEW`: a schedule is waiting because its stored time is ahead of this node's clock.
    * - `SCHEDULE_CONFLICT`: another service has a schedule of the same name in the same record, and took a
    *   run.

@@ -12,8 +12,8 @@ const FULL_NAME =
   /(?:sun|mon|tues|wednes|thurs|fri|satur)day|january|february|march|april|june|july|august|september|october|november|december/gi;
 
 /**
- * Replaces full names and the aliases that croner lacks. The result is stored, and earlier versions read it after
- * a rollback. An expression that croner accepts must stay exactly as it is, or its schedule counts as changed.
+ * Replaces full names and the aliases that croner lacks. The result is stored, so an expression that croner accepts
+ * must stay exactly as it is, or its schedule counts as changed.
  */
 export function plainSpelling(cron: string): string {
   // An error is better than running such an expression far more often than its author meant.
