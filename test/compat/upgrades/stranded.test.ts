@@ -1,15 +1,9 @@
-// Release 0.3.0 could strand a cluster, that is, leave it permanently without a leader. These tests strand
-// a cluster on that release, and then upgrade it.
+// The stores of these clusters were left without a leader by faults that have since been fixed.
 import { type RaftNode, recoverCluster } from 'raftbeat';
-import { afterAll, assert, describe, expect, test } from 'vitest';
+import { assert, describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/constants.js';
-import { Previous } from '../../support/previous-release.js';
-import { LOSE } from '../../support/virtual/network.js';
-import { CURRENT, VirtualCluster, versionOf } from './virtual-cluster.js';
-
-const previous = new Previous('0.3.0');
-afterAll(() => previous[Symbol.dispose]());
-const OLD = await versionOf(previous);
+import { readFixture } from '../../support/stored-fixtures.js';
+import { CURRENT, VirtualCluster } from './virtual-cluster.js';
 
 const members = [A, B, C];
 const ADVICE = /`raftbeat recover (\S+) PATH`/g;
@@ -20,98 +14,16 @@ interface Stranded {
   readonly registry: boolean;
   /** The acknowledged writes. */
   readonly written: Readonly<Record<string, string>>;
+  /** The length to which each written value is padded with `x`. */
+  readonly paddedTo?: number;
   /** A node that is gone for good, along with its store. */
   readonly lost?: string;
 }
 
-const THREE = { [A]: members, [B]: members, [C]: members };
-
-async function restartAtFirstStart(cluster: VirtualCluster): Promise<Stranded> {
-  const options = { members, registry: true };
-  const early = await cluster.start(OLD, A, options);
-  await cluster.advance(1.25 * L);
-  for (const ip of [B, C]) await cluster.start(OLD, ip, options);
-  await cluster.until('the first node to finish joining', () => !early.metrics().rejoining, L / 2);
-  await cluster.advance(L / 20);
-  expect(cluster.leader?.ip, 'the leader before the restart').toBeUndefined();
-  await cluster.stop(A);
-  await cluster.start(OLD, A, options);
-  return { lists: THREE, registry: true, written: {} };
-}
-
-async function promoteWhileCopying(cluster: VirtualCluster): Promise<Stranded> {
-  // With this latency, copying the registry takes several heartbeat intervals.
-  cluster.network.treat(() => ({ does: 'carry', replyMs: 30 }));
-  const lists = { [A]: [A], [B]: [] };
-  for (const [ip, list] of Object.entries(lists))
-    await cluster.start(OLD, ip, { members: list, registry: true });
-  const leader = await cluster.elected();
-  const written = Object.fromEntries(
-    Array.from({ length: 80 }, (_, at) => [`template/${at}`, `${at}`.padEnd(40_000, 'x')]),
-  );
-  for (const [key, value] of Object.entries(written)) await cluster.finish(leader.publish(key, value));
-  await cluster.finish(leader.addPeer(B));
-  await expect(promote(cluster, leader, B)).rejects.toMatchObject({ name: 'RaftError' });
-  return { lists, registry: true, written };
-}
-
-async function removeDuringReadmission(cluster: VirtualCluster): Promise<Stranded> {
-  const options = { members, registry: true };
-  for (const ip of members) await cluster.start(OLD, ip, options);
-  const leader = await cluster.elected();
-  await cluster.finish(leader.publish('setting', 'kept'));
-  const [healthy = '', wiped = ''] = members.filter((ip) => ip !== leader.ip);
-  await cluster.stop(wiped);
-  cluster.wipe(wiped);
-  await cluster.start(OLD, wiped, options);
-  await cluster.until('the leader to see the empty store', () =>
-    leader.metrics().peers.some((peer) => peer.isLearner),
-  );
-  await expect(cluster.finish(leader.removePeer(healthy))).rejects.toMatchObject({ name: 'RaftError' });
-  return { lists: THREE, registry: true, written: { setting: 'kept' } };
-}
-
-/**
- * Leaves a cluster permanently without a leader, by stopping and wiping its first leader. The network drops
- * all heartbeats to the nodes in `unreached`. With a registry, the node that starts last must be in
- * `unreached`: a single heartbeat would let that node finish joining, and the cluster could then elect a new
- * leader.
- */
-async function firstLeaderStopsEarly(
-  cluster: VirtualCluster,
-  registry: boolean,
-  unreached: readonly string[],
-): Promise<Stranded> {
-  const heal = cluster.network.treat((_from, to, { type }) =>
-    type === 'beat' && unreached.includes(to) ? LOSE : null,
-  );
-  for (const ip of [A, B]) await cluster.start(OLD, ip, { members, registry });
-  await cluster.advance(1.5 * L);
-  await cluster.start(OLD, C, { members, registry });
-  // A leader whose heartbeats are all lost never gets a lease, so `isLeader()` cannot identify it.
-  const leader = await cluster.until('the first election', () =>
-    [...cluster.nodes.values()].find((node) => node.metrics().state === 'LEADER'),
-  );
-  const reachesQuorum = unreached.length < 2;
-  if (reachesQuorum) await cluster.elected();
-  const written = registry && reachesQuorum ? { setting: 'kept' } : {};
-  for (const [key, value] of Object.entries(written)) await cluster.finish(leader.publish(key, value));
-  await cluster.stop(leader.ip);
-  cluster.wipe(leader.ip);
-  heal();
-  return { lists: THREE, registry, written, lost: leader.ip };
-}
-
-/**
- * Calls `how` to leave a cluster without a leader, checks that the old release does not recover by itself,
- * and stops every node.
- */
-async function strand(how: (cluster: VirtualCluster) => Promise<Stranded>) {
-  const cluster = await VirtualCluster.create();
-  const stranded = await how(cluster);
-  await cluster.advance(10 * L);
-  expect(cluster.leader?.ip, 'the leader before the upgrade').toBeUndefined();
-  await cluster.stopAll();
+async function load(cause: string) {
+  const fixture = `stranded/0.3.0-${cause}`;
+  const cluster = await VirtualCluster.create(fixture);
+  const stranded = readFixture<Stranded>(fixture);
   const { lists, registry } = stranded;
   const start = (ip: string) => cluster.start(CURRENT, ip, { members: lists[ip] ?? [], registry });
   return { ...stranded, cluster, start, ips: Object.keys(lists) };
@@ -157,7 +69,11 @@ async function advisedNode(cluster: VirtualCluster): Promise<string> {
  * Checks that every node is a voter, that no write is lost, and that a cluster of three survives the loss of
  * its leader.
  */
-async function expectWorking(cluster: VirtualCluster, { lists, registry, written }: Stranded): Promise<void> {
+async function expectWorking(cluster: VirtualCluster, stranded: Stranded): Promise<void> {
+  const { lists, registry, paddedTo = 0 } = stranded;
+  const written = Object.entries(stranded.written).map(
+    ([key, value]) => [key, value.padEnd(paddedTo, 'x')] as const,
+  );
   const ips = Object.keys(lists);
   const leader = await cluster.until('a leader with every node as a voter', () => {
     const { leader } = cluster;
@@ -168,7 +84,7 @@ async function expectWorking(cluster: VirtualCluster, { lists, registry, written
   const expectWrites = async () => {
     if (!registry) return;
     for (const node of cluster.nodes.values())
-      for (const [key, value] of Object.entries({ ...written, upgraded: 'yes' }))
+      for (const [key, value] of [...written, ['upgraded', 'yes'] as const])
         expect((await cluster.finish(node.readDatum(key)))?.value, `${key} on ${node.ip}`).toBe(value);
   };
   if (registry) await cluster.finish(leader.publish('upgraded', 'yes'));
@@ -183,22 +99,22 @@ async function expectWorking(cluster: VirtualCluster, { lists, registry, written
   await expectWrites();
 }
 
-describe('when an old-version cluster is stuck without a leader after a restart', () => {
+describe('when a cluster is stuck without a leader after a restart', () => {
   test('upgrading the nodes restores a leader', async () => {
-    const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
+    const { cluster, start, ...stranded } = await load('restart-before-first-election');
     for (const ip of members) await start(ip);
     await expectWorking(cluster, stranded);
   });
 
   test('upgrading the nodes restores a leader, even if an operator has already run `recover` on the only voter', async () => {
-    const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
+    const { cluster, start, ...stranded } = await load('restart-before-first-election');
     await recoverCluster(cluster.storeOf(A), A);
     for (const ip of members) await start(ip);
     await expectWorking(cluster, stranded);
   });
 
   test('an operator can run `recover` on a learner and then re-add the other nodes', async () => {
-    const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
+    const { cluster, start, ...stranded } = await load('restart-before-first-election');
     await recoverCluster(cluster.storeOf(B), B);
     for (const ip of members) await start(ip);
     await addAll(cluster, await cluster.elected(), [A, C]);
@@ -206,22 +122,16 @@ describe('when an old-version cluster is stuck without a leader after a restart'
   });
 });
 
-test.each<[string, (cluster: VirtualCluster) => Promise<Stranded>]>([
-  ['promoting a node that was still copying data', promoteWhileCopying],
-  ['removing a voter while a wiped node was rejoining', removeDuringReadmission],
-  ['losing the first leader', (cluster) => firstLeaderStopsEarly(cluster, false, [])],
-  [
-    'losing its first leader, with the registry enabled',
-    (cluster) => firstLeaderStopsEarly(cluster, true, [C]),
-  ],
-  [
-    'losing the first leader before any registry data was replicated',
-    (cluster) => firstLeaderStopsEarly(cluster, true, members),
-  ],
+test.each([
+  'promotion-while-copying',
+  'removal-during-readmission',
+  'first-leader-lost',
+  'first-leader-lost-with-registry',
+  'first-leader-lost-before-replication',
 ])(
   'when a cluster has no leader after %s, the advice in the health report restores the cluster',
-  async (_cause, how) => {
-    const { cluster, start, ips, ...stranded } = await strand(how);
+  async (cause) => {
+    const { cluster, start, ips, ...stranded } = await load(cause);
     for (const ip of ips) if (ip !== stranded.lost) await start(ip);
     const advised = await advisedNode(cluster);
     const addsOthers = cluster.health.includes('add them with `raftbeat members`');

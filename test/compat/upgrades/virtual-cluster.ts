@@ -1,3 +1,4 @@
+import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type * as main from 'raftbeat';
 import { RaftNode, type RaftNodeOptions, type RaftStore } from 'raftbeat';
@@ -6,6 +7,7 @@ import * as host from 'raftbeat/host';
 import { cleanups } from '../../support/cleanups.js';
 import { L } from '../../support/constants.js';
 import type { Previous } from '../../support/previous-release.js';
+import { copyFixture } from '../../support/stored-fixtures.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 import { Network, TestTransport } from '../../support/virtual/network.js';
 import { World } from '../../support/virtual/time.js';
@@ -30,6 +32,8 @@ export async function versionOf(previous: Previous): Promise<Version> {
  */
 const STEP_MS = 5;
 
+const nameOf = (ip: string): string => ip.replace(/:.*/, '');
+
 /**
  * A cluster of nodes or hosts of any version, on virtual time and with real file stores. It is cleaned up
  * after the test.
@@ -39,18 +43,20 @@ export class VirtualCluster {
   readonly network = new Network(this.world);
   /** The running nodes. */
   readonly nodes = new Map<string, RaftNode>();
+  /** The directory of the stores. The node `a:1` uses the files `a` and `a.*`. */
+  readonly directory: string;
   readonly #hosts: host.RaftHost[] = [];
-  readonly #directory: string;
   readonly #diskCalls = new Set<Promise<unknown>>();
-  readonly #wipes = new Map<string, number>();
   #seed = 1;
 
   private constructor(directory: string) {
-    this.#directory = directory;
+    this.directory = directory;
   }
 
-  static async create(): Promise<VirtualCluster> {
+  /** @param fixture the stores that the nodes start with; by default, they are empty */
+  static async create(fixture?: string): Promise<VirtualCluster> {
     const [directory, remove] = await makeDirectory();
+    if (fixture !== undefined) copyFixture(fixture, directory);
     const cluster = new VirtualCluster(directory);
     cleanups.push(remove, () => cluster.stopAll());
     return cluster;
@@ -71,7 +77,8 @@ export class VirtualCluster {
 
   /** Gives the stopped node `ip` an empty store. */
   wipe(ip: string): void {
-    this.#wipes.set(ip, (this.#wipes.get(ip) ?? 0) + 1);
+    for (const name of readdirSync(this.directory))
+      if (name.split('.')[0] === nameOf(ip)) rmSync(join(this.directory, name));
   }
 
   async start(version: Version, ip: string, options: Partial<RaftNodeOptions>): Promise<RaftNode> {
@@ -151,7 +158,7 @@ export class VirtualCluster {
   }
 
   #pathOf(ip: string): string {
-    return join(this.#directory, `${encodeURIComponent(ip)}-${this.#wipes.get(ip) ?? 0}`);
+    return join(this.directory, nameOf(ip));
   }
 
   #optionsOf(ip: string) {
