@@ -95,7 +95,8 @@ function readOthers(text: string, ip: string): readonly (string | Member)[] {
     .map(memberWithoutScheme)
     .filter((member) => !isSameNodeId(idOf(member), ip));
   if (others.length < 2) throw usageError('--members must list at least two members besides the witness');
-  for (const member of others) toEndpoint('--members', idOf(member));
+  // The error quotes the member, into which a broken env file may have merged the secret's assignment.
+  for (const member of others) toEndpoint('--members', idOf(member).replace(/=.*/s, '=...'));
   return others;
 }
 

@@ -120,7 +120,7 @@ export class HttpHandler extends BaseHandler {
     const header = headers[AUTH_HEADER];
     if (header === undefined) {
       const remedy = Object.hasOwn(ROUTES, type)
-        ? "run `raftbeat state` with the cluster's secret"
+        ? "run `raftbeat state` from this node's release, with the cluster's secret"
         : "give the transport's ui option a token";
       throw new RaftError(
         'UNAUTHORIZED',

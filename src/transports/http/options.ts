@@ -62,8 +62,8 @@ export interface HttpTransportOptions {
 
   /**
    * A shared secret of at least 16 characters, unique to the cluster. Requests and replies between nodes are
-   * signed with it (HMAC-SHA256), but not encrypted. A request cannot be replayed, and is accepted only
-   * within `authWindowMs`.
+   * signed with it (HMAC-SHA256), but not encrypted. A signature covers the method, path, time, recipient and body,
+   * and is accepted only once, within `authWindowMs`.
    *
    * With a list, the node signs its requests with the first secret, and accepts requests signed with any
    * secret in the list. To rotate a secret without downtime, deploy `[old, new]`, then `[new, old]`, then

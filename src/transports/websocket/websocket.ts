@@ -41,7 +41,7 @@ export interface WebSocketTransportOptions extends HttpTransportOptions {
  * next request reconnects. It serves the same HTTP endpoints as `HttpTransport`, and can share an HTTP server
  * with your own `WebSocketServer`.
  *
- * With a `secret`, both ends authenticate and sign every message. It requires a secret or mutual TLS,
+ * With a `secret`, both ends authenticate, and then sign their messages in sequence. It requires a secret or mutual TLS,
  * unless `NODE_ENV` is `development` or `test`.
  *
  * @example

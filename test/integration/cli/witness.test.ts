@@ -95,22 +95,19 @@ test("a peer reconnects if a witness has taken over another member's address", a
   expect(connected).toHaveBeenCalledTimes(2);
 });
 
-// A, B and W stand for the ports of the two servers and the witness.
+// A and B stand for the ports of the two servers.
 test.each([
-  ['has no port', '127.0.0.1:A,127.0.0.1:B,localhost', 'localhost'],
-  ['has the scheme https://', '127.0.0.1:A,https://127.0.0.1:B', 'https://127.0.0.1:B'],
-  ['is only a scheme', '127.0.0.1:A,127.0.0.1:B,http://', 'http://'],
-  ['is repeated with a scheme', '127.0.0.1:A,localhost:B,http://Localhost:B', 'http://Localhost:B'],
-  ['is its own id with a scheme, beside one server', '127.0.0.1:A,http://127.0.0.1:W', 'http://127.0.0.1:W'],
-])('a witness starts with a warning if a member %s', async (_, list, member) => {
+  ['has no port', '127.0.0.1:A,127.0.0.1:B,localhost', 'expected host:port'],
+  ['has the scheme https://', '127.0.0.1:A,https://127.0.0.1:B', 'expected host:port'],
+  ['is only a scheme', '127.0.0.1:A,127.0.0.1:B,http://', 'expected host:port'],
+  ['is repeated with a scheme', '127.0.0.1:A,localhost:B,http://Localhost:B', 'twice'],
+])('a witness does not start if a member %s', async (_, list, problem) => {
   const { a, b, witness, folder } = await site();
-  const ids: Record<string, string> = { ':A': a, ':B': b, ':W': witness };
-  const fill = (text: string) => text.replace(/:[ABW]/g, (name) => ids[name]!.replace('127.0.0.1', ''));
-  await using voter = runWitness([witness, '--members', fill(list), '--data', folder]);
-  await Promise.all([voter.says(/votes as a witness/), voter.says(/cannot reach this member/)]);
-  expect(voter.stderr.match(/^raftbeat: warning: --members.*/gm)).toEqual([
-    expect.stringContaining(`expected host:port, such as billing-0:7001, got "${fill(member)}"`),
-  ]);
+  const ids: Record<string, string> = { ':A': a, ':B': b };
+  const members = list.replace(/:[AB]/g, (name) => ids[name]!.replace('127.0.0.1', ''));
+  await using voter = runWitness([witness, '--members', members, '--data', folder]);
+  expect(await voter.ends()).toBe(2);
+  expect(voter.stderr).toContain(problem);
 });
 
 test('a witness whose id has a scheme still needs two servers', async () => {
@@ -121,12 +118,12 @@ test('a witness whose id has a scheme still needs two servers', async () => {
   expect(voter.stderr).toContain('at least two members besides the witness');
 });
 
-test('the warning about a member hides a secret that has run into the list', async () => {
+test('the error about a member hides a secret that has run into the list', async () => {
   const { a, b, witness, folder } = await site();
   await using voter = runWitness([witness, '--members', `${a},${b}RAFTBEAT_SECRET=hush`, '--data', folder]);
-  const [warning] = await voter.says(/^raftbeat: warning: --members.*\n/m);
-  expect(warning).toContain('RAFTBEAT_SECRET=...');
-  expect(warning).not.toContain('hush');
+  expect(await voter.ends()).toBe(2);
+  expect(voter.stderr).toContain('RAFTBEAT_SECRET=...');
+  expect(voter.stderr).not.toContain('hush');
 });
 
 test('a witness exits with an error if the cluster has a registry', async () => {

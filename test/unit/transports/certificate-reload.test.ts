@@ -293,18 +293,14 @@ test("a reload leaves the application's server alone", async () => {
   expect(await servedName(ip)).toBe(FIRST_NAME);
 });
 
-test('a reloadCallback that is not a function is ignored with a warning', async () => {
-  const { warnings } = await start({ reloadCallback: Promise.resolve(NEXT) as never });
-  await reloads(3);
-  expect(warnings).toEqual([expect.stringMatching(/^SUSPICIOUS_VALUE: tls.reloadCallback/)]);
+test('a reloadCallback that is not a function is an error', () => {
+  const tls = { ...member(), reloadCallback: Promise.resolve(NEXT) as never };
+  expect(() => new HttpTransport({ tls })).toThrow('tls.reloadCallback: expected a function');
 });
 
-test.for<unknown>(['', Buffer.alloc(0), [], [''], '\n', null])(
-  'an empty ca gets a warning only with requestCert (%#)',
-  async (ca) => {
-    const { warnings } = await start({ ca: ca as never, requestCert: true });
-    expect(warnings).toEqual([expect.stringMatching(/^SUSPICIOUS_VALUE: tls.ca is empty/)]);
-    expect((await start({ ca: ca as never })).warnings).toEqual([]);
-    expect((await start({ requestCert: true })).warnings).toEqual([]);
-  },
-);
+test.for<unknown>(['', Buffer.alloc(0), [], [''], '\n', null])('an empty ca is an error (%#)', (ca) => {
+  for (const requestCert of [true, false])
+    expect(() => new HttpTransport({ tls: { ...member(), ca: ca as never, requestCert } })).toThrow(
+      /^tls\.ca: .*it is empty/,
+    );
+});

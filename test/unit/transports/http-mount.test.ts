@@ -119,7 +119,7 @@ describe.each([
     server.use(at, transport.handler);
     const ip = await listening(http.createServer(server));
     expect(await askAs(options, ip)).toEqual(SNAPSHOT);
-    expect((await send(ip, '/raft/state')).status).toBe(200);
+    expect((await send(ip, '/raft/state')).status).toBe('secret' in options ? 401 : 200);
   });
 });
 

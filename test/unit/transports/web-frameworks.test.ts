@@ -117,13 +117,8 @@ test.each(['/raft/peer', '/'])(
 test.each([
   ['Express', express()],
   ['Koa', new Koa()],
-])('warns about an application of %s that is passed as server', async (_, app) => {
-  expect(
-    await start(new HttpTransport({ server: app as never }), await freeAddress()),
-  ).toHaveBeenCalledExactlyOnceWith({
-    code: 'SUSPICIOUS_VALUE',
-    message: expect.stringMatching(/^server is .*app\.listen/),
-  });
+])('rejects an application of %s that is passed as server', (_, app) => {
+  expect(() => new HttpTransport({ server: app as never })).toThrow(/^server: .*app\.listen/);
 });
 
 test.each<[string, express.RequestHandler]>([

@@ -1,15 +1,16 @@
 // A stale DNS answer can lead to another server on the peer's port. Only a new connection looks the name up again.
 import dns from 'node:dns';
 import { once } from 'node:events';
-import { createServer, type Server, type ServerResponse } from 'node:http';
+import { Agent, createServer, type Server, type ServerResponse } from 'node:http';
 import * as https from 'node:https';
 import { syncBuiltinESMExports } from 'node:module';
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import { beforeEach, describe, expect, type MockInstance, test, vi } from 'vitest';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import type { Transport } from '../../../src/runtime/transport.js';
 import { PeerAgent } from '../../../src/transports/http/agent.js';
 import { NacosTransport } from '../../../src/transports/nacos/nacos.js';
+import { addressesOf } from '../../../src/transports/shared/dns.js';
 import { gate } from '../../support/promises.js';
 import {
   answerPeer,
@@ -184,6 +185,31 @@ describe('If the peer has a host name, after a foreign reply', () => {
     expect(used.size).toBe(2);
   });
 
+  test('a direct query cannot decide that the name has moved', async () => {
+    const direct = vi.spyOn(dns.promises.Resolver.prototype, 'resolve4').mockResolvedValue(['127.0.0.2']);
+    const answer = gate();
+    const { server, used, from } = await afterForeignReply(() => answer.shut.then(() => LOOPBACK));
+    // A new connection shares the pending lookup, and falls back on a direct query.
+    expect(await addressesOf('billing-0.test')).toEqual(MOVED);
+    expect(direct).toHaveBeenCalledOnce();
+    answer.open();
+    await rechecksEnded();
+    server.on('request', (_, res) => reply(res, 200, TYPE, SNAPSHOT));
+    expect(await ask(from, 'b')).toEqual(SNAPSHOT);
+    expect(used.size).toBe(1);
+    expect(lookup).toHaveBeenCalledOnce();
+  });
+
+  test.each(['before', 'after'])('no timer is left if the lookup ends %s stop()', async (when) => {
+    const answer = gate();
+    const { from } = await afterForeignReply(() => answer.shut.then(() => LOOPBACK));
+    if (when === 'after') await from.stop();
+    answer.open();
+    await rechecksEnded();
+    await from.stop();
+    expect(vi.getTimerCount()).toBe(0);
+  });
+
   test('a slow lookup delays no request, and a request in flight ends before its connection closes', async () => {
     const answer = gate();
     const { server, used, from } = await afterForeignReply(() => answer.shut.then(() => MOVED));
@@ -196,6 +222,39 @@ describe('If the peer has a host name, after a foreign reply', () => {
     reply(res, 200, TYPE, SNAPSHOT);
     expect(await inFlight).toEqual(SNAPSHOT);
     await closed;
+  });
+});
+
+describe('With a library that mocks HTTP,', () => {
+  function newAgent(tls: object | null = null): PeerAgent {
+    const agent = new PeerAgent(tls, 30_000);
+    cleanups.push(() => agent.destroy());
+    return agent;
+  }
+
+  /** Asks for a connection as the agent of nock 14 and msw 2 does. */
+  async function connectThroughMock(agent: PeerAgent, server: Server) {
+    const port = Number((await listening(server)).split(':')[1]);
+    const requestSignal = new AbortController().signal;
+    const socket = agent.createConnection({ host: '127.0.0.1', port, agent: new Agent(), requestSignal });
+    cleanups.push(() => socket?.destroy());
+    return socket;
+  }
+
+  test.each([undefined, new Socket()])("the mock's socket is not rechecked (%#)", async (socket) => {
+    await newAgent().recheck(socket as Socket, { host: 'billing-0.test', port: 7001 });
+    expect(lookup).not.toHaveBeenCalled();
+    expect(vi.getTimerCount()).toBe(0);
+  });
+
+  test("the mock's agent gets a socket at once", async () => {
+    const socket = await connectThroughMock(newAgent(), createServer());
+    expect(socket).toBeInstanceOf(Socket);
+    await once(socket as Socket, 'connect');
+  });
+
+  test('a request that needs TLS never gets a plain socket', async () => {
+    expect(await connectThroughMock(newAgent(member()), https.createServer(member()))).toBeUndefined();
   });
 });
 
