@@ -17,8 +17,13 @@ class Scraped {
   readonly #options: Partial<ScheduleOptions>;
   readonly #job: Job | undefined;
 
-  constructor(kind: Kind, options: Partial<ScheduleOptions> = { cron: '* * * * *' }, job?: Job) {
-    this.service = new Service(kind, { usesRecord: true, leaderTimeoutMs: 5_000, handoverMs: 5_000 });
+  constructor(
+    kind: Kind,
+    options: Partial<ScheduleOptions> = { cron: '* * * * *' },
+    job?: Job,
+    handoverMs = 5_000,
+  ) {
+    this.service = new Service(kind, { usesRecord: true, leaderTimeoutMs: 5_000, handoverMs });
     [this.#options, this.#job] = [options, job];
     for (const instance of this.service.instances) this.#attach(instance);
   }
@@ -101,6 +106,19 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus'))).each(KINDS)(
       await cluster.run(120);
       await cluster.replace(leaderOf(cluster), 'stop');
       await cluster.scrapes.expectAlerts(kind === 'replicas' ? [] : ['alertname="MemberSilent"']);
+    });
+
+    test("stay silent while stop() waits for all of NestJS's handoverMs", async () => {
+      const options = { cron: '15 * * * *', runLeaseMs: 0 };
+      const cluster = new Scraped(
+        kind,
+        options,
+        ({ attempt }, instance) => instance.work(attempt === 1 ? 300_000 : 0),
+        60_000,
+      );
+      await cluster.run(120);
+      await cluster.replace(leaderOf(cluster), 'stop');
+      await cluster.scrapes.expectAlerts([]);
     });
 
     test('report a process that stays up after stop() has resolved', async () => {

@@ -53,6 +53,16 @@ class Service {
     }
   }
 
+  /** Runs until the first schedule has given up on a run, and returns that run's time. */
+  async runUntilLoss(): Promise<Date> {
+    for (let minute = 0; minute < 90; minute++) {
+      await this.run(1);
+      const lastMs = this.raft.metrics().schedules?.[0]?.lostRuns?.lastMs;
+      if (lastMs !== undefined) return new Date(lastMs);
+    }
+    throw new Error('no run was lost');
+  }
+
   expectAlerts(labels: readonly string[], period?: string): Promise<void> {
     return this.#scrapes.expectAlerts(labels, period);
   }
@@ -91,9 +101,9 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))('the alert rules
     let isBroken = true;
     service.schedule('report', () => isBroken && fail());
     service.schedule('healthy');
-    await service.run(4);
+    await service.runUntilLoss();
     isBroken = false;
-    await service.run(7);
+    await service.run(9);
     await service.expectAlerts(['alertname="ScheduleLostRun",schedule="report"']);
     await service.expectAlerts([], '1m');
   });
@@ -114,9 +124,9 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))('the alert rules
   test('end as soon as a rerun makes up for the lost run', async () => {
     const service = new Service();
     let attempts = 0;
-    service.schedule('report', () => ++attempts <= 3 && fail());
-    while (attempts < 3) await service.run(1);
-    const scheduledAt = new Date(service.raft.metrics().schedules?.[0]?.lostRuns?.lastMs ?? Number.NaN);
+    const options = { name: 'report', cron: '@hourly', record: service.record };
+    void schedule(service.raft, options, () => ++attempts <= 3 && fail());
+    const scheduledAt = await service.runUntilLoss();
     void controlSchedule(service.raft, 'report').runNow({ scheduledAt });
     await service.run(2);
     await service.expectAlerts([], '1m');

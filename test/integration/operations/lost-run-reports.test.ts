@@ -1,6 +1,7 @@
 // Checks "Reports of lost runs" in protocol.md: where a loss shows if its warning or its health entry is missing.
 import { Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
+import type { ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test } from 'vitest';
 import { L } from '../../support/constants.js';
 import { isInstalled } from '../../support/debian.js';
@@ -29,9 +30,13 @@ async function lostRunOf(registry: Registry): Promise<number | undefined> {
 }
 
 /** Returns a service at 135 s, whose leader has stored a skip of the run for 40 s, but never learned that. */
-async function withUnconfirmedSkip(kind: Kind, how: 'crashes' | 'is disconnected') {
+async function withUnconfirmedSkip(
+  kind: Kind,
+  how: 'crashes' | 'is disconnected',
+  options: Partial<ScheduleOptions> = {},
+) {
   const service = await elected(kind, { usesRecord: true });
-  await service.add(EVERY_MINUTE).runTo(10);
+  await service.add({ ...EVERY_MINUTE, ...options }).runTo(10);
   service.isRecordDown = true;
   await service.runTo(110);
   service.isRecordDown = false;
@@ -50,9 +55,9 @@ async function withUnconfirmedSkip(kind: Kind, how: 'crashes' | 'is disconnected
 
 describe.each(KINDS)('on %s,', (kind) => {
   test.each(['crashes', 'is disconnected'] as const)(
-    'a skip whose writer %s has no warning, but shows until the next success, and as a recent loss',
+    'without a run lease, a skip whose writer %s has no warning, but shows until the next success, and as a recent loss',
     async (how) => {
-      const { service, others } = await withUnconfirmedSkip(kind, how);
+      const { service, others } = await withUnconfirmedSkip(kind, how, { runLeaseMs: 0 });
       const registries = others.map(exported);
       const lostRuns = () => Promise.all(registries.map(lostRunOf));
       for (const { faults } of others)
@@ -71,6 +76,23 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect(service.messages('SCHEDULE_SKIPPED')).toEqual([]);
     },
   );
+
+  test('with a run lease, a skip whose writer crashes has no warning, but shows until the next success', async () => {
+    const { service, others } = await withUnconfirmedSkip(kind, 'crashes');
+    const registries = others.map(exported);
+    const lostRuns = () => Promise.all(registries.map(lostRunOf));
+    await service.runTo(165);
+    expect(await lostRuns()).toEqual([1, 1]);
+    await service.runTo(225);
+    expect(await lostRuns()).toEqual([0, 0]);
+    expect(service.messages('SCHEDULE_SKIPPED')).toEqual([]);
+  });
+
+  test('with a run lease, a disconnected writer reports its skip once it reaches the record again', async () => {
+    const { service } = await withUnconfirmedSkip(kind, 'is disconnected');
+    await service.runTo(165);
+    expect(service.messages('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(iso(40))]);
+  });
 
   test.runIf(hasPromtool)('a skip without a warning fires ScheduleLostRun', async () => {
     const { service, others } = await withUnconfirmedSkip(kind, 'crashes');
