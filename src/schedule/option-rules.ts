@@ -57,7 +57,7 @@ const RULES: Readonly<Record<keyof ScheduleOptions, Rule>> = {
     check: [(mode) => HISTORY_MODES.includes(mode as HistoryMode), "'full', 'no-errors' or 'none'"],
   },
   signal: { check: [(signal) => typeof Object(signal).aborted === 'boolean', 'an AbortSignal'] },
-  record: { check: [isRecord, 'a SharedRecord, such as the result of inPostgres(pool, name)'] },
+  record: { check: [isRecord, 'a SharedRecord, such as the result of inPostgres(pool, name, { schema })'] },
 };
 
 /** The names of options in other schedulers and queues, in lower case, and what to write here. */

@@ -233,7 +233,7 @@ function storeOpener(
     const method = leaseRecord === undefined ? '' : '. If you use startJobs, call jobs.schedule() instead';
     throw new RaftError(
       'BAD_OPTION',
-      `record: schedule ${JSON.stringify(name)} has nowhere to keep its state; pass a record that only this service uses, such as inPostgres(pool, \`\${serviceName}-schedules\`)${alternative}${method}`,
+      `record: schedule ${JSON.stringify(name)} has nowhere to keep its state; pass a record that only this service uses, such as inPostgres(pool, \`\${serviceName}-schedules\`, { schema: 'public' })${alternative}${method}`,
     );
   }
   checkOption(

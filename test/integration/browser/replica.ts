@@ -10,7 +10,7 @@ const { DATABASE_URL, LABEL = '', PORT, FAILS, CRON = '', RAFTBEAT_UI_TOKEN: tok
 
 const pool = new pg.Pool({ connectionString: DATABASE_URL });
 const raft = new Replica({
-  record: inPostgres(pool, 'lease'),
+  record: inPostgres(pool, 'lease', { schema: 'public' }),
   label: LABEL,
   leaderTimeoutMs: STEADY_TIMEOUT_MS,
   stopOnSignals: true,
@@ -35,7 +35,7 @@ app.listen(Number(PORT), '127.0.0.1', () => console.log('listening'));
 const options = {
   name: 'report',
   cron: CRON,
-  record: inPostgres(pool, 'schedules'),
+  record: inPostgres(pool, 'schedules', { schema: 'public' }),
   retryDelaysMs: [100, 100],
 };
 await schedule(raft, options, async ({ scheduledAt }) => {

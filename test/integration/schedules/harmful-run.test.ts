@@ -24,7 +24,7 @@ async function afterCancel() {
   const worker = new Run(['--import', 'tsx', 'test/integration/schedules/harmful-run.ts', url]);
   let mayLead = false;
   const jobs = await startJobs({
-    record: inPostgres(pool, 'shop'),
+    record: inPostgres(pool, 'shop', { schema: 'public' }),
     leaderTimeoutMs: 2_000,
     mayLead: () => mayLead,
   });

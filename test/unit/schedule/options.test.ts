@@ -55,7 +55,7 @@ test('the error for a pool that is passed as `record` does not reveal its passwo
   await expect(new ScheduleCluster().add({ record: { password: 'hunter2' } as never })).rejects.toMatchObject(
     {
       code: 'BAD_OPTION',
-      message: 'record: expected a SharedRecord, such as the result of inPostgres(pool, name)',
+      message: 'record: expected a SharedRecord, such as the result of inPostgres(pool, name, { schema })',
     },
   );
 });

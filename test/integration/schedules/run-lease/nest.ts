@@ -40,11 +40,11 @@ const raftbeat = RaftbeatModule.forRoot({
   elector: (shared) =>
     new Replica({
       ...shared,
-      record: inPostgres(pool, service),
+      record: inPostgres(pool, service, { schema: 'public' }),
       leaderTimeoutMs: LEADER_TIMEOUT_MS,
       handoverMs: 1_000,
     }),
-  schedules: { record: () => inPostgres(pool, `${service}-schedules`), runLeaseMs },
+  schedules: { record: () => inPostgres(pool, `${service}-schedules`, { schema: 'public' }), runLeaseMs },
 });
 Module({ imports: [raftbeat], providers: [Reports] })(App);
 
