@@ -176,18 +176,14 @@ test.each(LIMITS)('registry.%s: undefined is rejected by name', (name) => {
   expect(() => new RaftNode({ ip: 'a', registry: { [name]: undefined } })).toThrow(`registry.${name}: `);
 });
 
+test("bind: {} listens on the node's address", async () => {
+  expect(await startFromEnv({ bind: {} })).toEqual({ host: '127.0.0.1', isOwnPort: true, warnings: [] });
+});
+
 test.each([
-  [{}, '127.0.0.1', true, []],
-  [{ port: undefined }, '127.0.0.1', false, [/^bind\.port is undefined.*a random port/]],
-  [{ host: undefined }, undefined, true, [/^bind\.host is undefined.*all interfaces/]],
-  [7002, '127.0.0.1', true, [/^bind is ignored.*number/]],
-])(
-  'bind: %o keeps its effect, with a warning if that is surprising',
-  async (bind, host, isOwnPort, warnings) => {
-    expect(await startFromEnv({ bind })).toEqual({
-      host,
-      isOwnPort,
-      warnings: warnings.map((text) => expect.stringMatching(text)),
-    });
-  },
-);
+  [{ port: undefined }, /^bind\.port: .*a random port/],
+  [{ host: undefined }, /^bind\.host: .*all interfaces/],
+  [7002, /^bind: expected an object.*got 7002/],
+])('bind: %o is an error', async (bind, message) => {
+  await expect(startFromEnv({ bind })).rejects.toThrow(message);
+});
