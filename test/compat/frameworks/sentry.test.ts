@@ -36,7 +36,7 @@ describe.each([10, 11])('with Sentry %d', (major) => {
       `raft.schedule({ name: 'report', cron: '* * * * * *', record: new MemoryRecord() }, () => {
         throw new TypeError('the report failed');
       });
-      raft.once('error', () => raft.whileLeader(() => Promise.reject(new RangeError('the poll failed'))));`,
+      raft.once('error', () => raft.whileLeader(() => Promise.reject(new RangeError('the poll failed')), { retry: false }));`,
     );
     await expect.poll(() => run.stdout).toContain('tracked TypeError the report failed');
     await expect.poll(() => run.stdout).toContain('tracked RangeError the poll failed');

@@ -136,7 +136,9 @@ test('lists each poller once, also behind a load balancer', async () => {
 test('names the instance of each error if a poller fails on several', async () => {
   const service = await elected('replicas');
   for (const { raft, ip } of service.instances)
-    void raft.whileLeader(() => Promise.reject(new Error(ip)), { name: 'pollOrders' }).catch(() => {});
+    void raft
+      .whileLeader(() => Promise.reject(new Error(ip)), { name: 'pollOrders', retry: false })
+      .catch(() => {});
   await service.runTo(30);
   let turn = 0;
   const { page } = await open((...args) => handlerOf(service.instances[turn++ % 3]!)(...args));

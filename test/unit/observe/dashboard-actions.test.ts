@@ -119,7 +119,9 @@ describe.each(kindsOr('groups'))('on %s, the dashboard of a follower', (kind) =>
   test('lists its own whileLeader faults apart from the schedules', async () => {
     const { service } = await afterFailure(kind);
     const { raft } = service.leader;
-    await service.finish(raft.whileLeader(() => Promise.reject(new Error('poller broke'))).catch(() => {}));
+    await service.finish(
+      raft.whileLeader(() => Promise.reject(new Error('poller broke')), { retry: false }).catch(() => {}),
+    );
     const { body } = await call(dashboard(raft, OPEN), 'json');
     expect(body.jobFaults).toMatchObject([
       { state: 'failed', message: expect.stringContaining('poller broke') },

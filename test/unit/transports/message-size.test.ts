@@ -105,7 +105,7 @@ describe('hosts stay within maxRequestBytes', () => {
       for (let at = 0; at < 24; at++)
         raft
           .group(`${'汉'.repeat(250)}${at}`)
-          .whileLeader(() => Promise.reject(new Error('failed')))
+          .whileLeader(() => Promise.reject(new Error('failed')), { retry: false })
           .catch(() => {});
     for (const { raft } of cluster.sites) raft.on('warning', () => {});
     await cluster.start();

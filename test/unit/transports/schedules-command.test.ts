@@ -33,7 +33,7 @@ async function failing(transport: Transport, kind = 'node') {
     () => status()?.lastRun?.attempt === 2 && status()?.lastRun?.result === 'failed',
     PATIENCE_MS,
   );
-  await raft.whileLeader(fail).catch(() => {});
+  await raft.whileLeader(fail, { retry: false }).catch(() => {});
   return { ip, logger, isPaused: () => status()?.pausedAtMs !== undefined };
 }
 
