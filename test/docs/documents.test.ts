@@ -44,10 +44,10 @@ test('the README opens with one paragraph and a short program', () => {
   expect(readme.text).toMatch(/^# raftbeat\n\n.+\n\n```js cluster\n(?:.*\n){1,10}```/);
 });
 
-test("the README's table lists every page of the manual, except the one for 0.x", () => {
+test("the README's table lists every page of the manual", () => {
   const [, table = ''] = readme.text.split('\n## Documentation\n');
   const pages = DOCUMENTS.map(({ path }) => path).filter((path) => path.startsWith('src/docs/'));
-  expect(pages.filter((path) => !table.includes(`](${path})`))).toEqual(['src/docs/upgrading-from-0.md']);
+  expect(pages.filter((path) => !table.includes(`](${path})`))).toEqual([]);
 });
 
 test('every inPostgres call that a reader can copy sets the schema', () => {

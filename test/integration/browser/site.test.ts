@@ -50,7 +50,7 @@ test('the home page shows a program and the setups', async () => {
 });
 
 test.each([
-  ['Introduction', 'changelog', 'h2:has-text("0.1.0")'],
+  ['Introduction', 'changelog', 'h2:has-text("1.0.0")'],
   ['Examples', 'express.ts', 'pre span:text-is("whileLeader")'],
   ['Examples', 'Kubernetes Deployment', 'pre span:text-is("apiVersion")'],
 ])('on the page "%s", the link "%s" opens a formatted page', async (from, name, shown) => {

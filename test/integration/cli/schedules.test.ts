@@ -16,7 +16,6 @@ import { describe, expect, test, vi } from 'vitest';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { runningClock } from '../../support/patient-clock.js';
 import { freeAddress, freeAddresses } from '../../support/ports.js';
-import { Previous } from '../../support/previous-release.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 import { listening } from '../../support/transports/http.js';
 import { cleanups, raftbeat, SECRET } from './kit.js';
@@ -68,9 +67,9 @@ async function tempDirectory() {
   return directory;
 }
 
-async function loneNode(options: HttpTransportOptions, Node = RaftNode, Transport = HttpTransport) {
+async function loneNode(options: HttpTransportOptions) {
   const ip = await freeAddress();
-  const node = new Node({ ip, members: [ip], transport: new Transport(options), logger });
+  const node = new RaftNode({ ip, members: [ip], transport: new HttpTransport(options), logger });
   cleanups.push(() => node.stop());
   await node.start();
   return ip;
@@ -167,15 +166,6 @@ describe('raftbeat schedules with the secret', () => {
     expect(await schedules([await loneNode(options), 'report', '--pause'], WITH_SECRET)).toEqual(
       failure(1, message),
     );
-  });
-
-  test('explains that a node runs an older release', async () => {
-    using old = new Previous('0.3.0-2');
-    const { RaftNode: OldNode } = await old.import<typeof import('raftbeat')>('.');
-    const { HttpTransport: OldTransport } = await old.import<typeof import('raftbeat/http')>('./http');
-    const ip = await loneNode({ secret: SECRET, ui: { token: TOKEN } }, OldNode, OldTransport);
-    expect(await schedules([ip], WITH_SECRET)).toEqual(failure(1, 'runs an older release'));
-    expect(await schedules([ip], WITH_TOKEN)).toEqual(failure(1, 'status page of an older release'));
   });
 
   test('asks for the token if the URL is that of a dashboard', async () => {
@@ -378,14 +368,6 @@ describe('raftbeat schedules --cancel', () => {
       cancel: true,
       scheduledAtMs: Date.parse(DUE),
     });
-  });
-
-  test('explains that an older release cannot cancel', async () => {
-    using old = new Previous('0.9.0');
-    const { RaftNode: OldNode } = await old.import<typeof import('raftbeat')>('.');
-    const { HttpTransport: OldTransport } = await old.import<typeof import('raftbeat/http')>('./http');
-    const ip = await loneNode({ secret: SECRET }, OldNode, OldTransport);
-    expect(await schedules([ip, ...CANCEL], WITH_SECRET)).toEqual(failure(1, 'ask an upgraded instance'));
   });
 
   test('rejects a second action, and a time without a zone', async () => {

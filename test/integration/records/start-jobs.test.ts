@@ -8,7 +8,7 @@ import { cancelRun } from 'raftbeat/schedule';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { IS_BRIEF } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
-import { Previous, RELEASED } from '../../support/previous-release.js';
+import { Previous } from '../../support/previous-release.js';
 import { findMongo, startMongod } from '../../support/servers/mongo.js';
 import { findMariadb, findMysql, startMysql } from '../../support/servers/mysql.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
@@ -17,7 +17,7 @@ import { describeOnKubernetes } from './cluster.js';
 import { createReleasedLease } from './create.js';
 import { connect } from './open.js';
 
-const previous = new Previous(RELEASED.at(-1));
+const previous = new Previous();
 afterAll(() => previous[Symbol.dispose]());
 const released = {
   ...(await previous.import<typeof mysql>('./mysql')),

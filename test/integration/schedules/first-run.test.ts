@@ -25,11 +25,11 @@ class SteppedClock extends PatientClock {
 }
 
 test.runIf(await hasPostgres())(
-  'on PostgreSQL, three instances make one run at startup, and a rollback to 0.8.0 repeats no run',
+  'on PostgreSQL, three instances make one run at startup, and a rollback repeats no run',
   async () => {
     const postgres = await startPostgres();
     onTestFinished(() => postgres.end());
-    using previous = new Previous('0.8.0');
+    using previous = new Previous();
     const current = { ...currentJobs, ...currentReplicas };
     const released = {
       ...(await previous.import<typeof currentJobs>('./jobs')),

@@ -1,6 +1,4 @@
 import { cpSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
-import { TOKEN } from '../../../support/dashboard/mounted.js';
 import type { Project } from '../project.js';
 
 /** The major versions of `@nestjs/core` and `@nestjs/schedule`. */
@@ -11,7 +9,6 @@ export interface Versions {
 
 /** The dot hides these files from the repository's `tsc`. Each project checks them with its own settings. */
 const FIXTURES = new URL('.app', import.meta.url);
-const RELEASE = fileURLToPath(new URL('../../upgrades/raftbeat-0.3.0-2.tgz', import.meta.url));
 
 /** Runs the generator behind `nest new`, without the CLI's prompts and its hundreds of dependencies. */
 const GENERATE = `
@@ -38,7 +35,6 @@ export async function scaffold(project: Project, { nest, schedule }: Versions): 
   cpSync(FIXTURES, project.root, { recursive: true });
   if (nest < 10) edit(project, 'src/main.ts', { 'listen(3000)': 'listen(process.env.PORT ?? 3000)' });
   edit(project, 'src/main.ts', { '?? 3000)': "?? 3000, '127.0.0.1');\nconsole.log('listening')" });
-  await addCopiedModule(project);
   addRaftbeatModule(project);
   await project.exec(project.bin('tsc'), '--project', 'tsconfig.build.json');
 }
@@ -57,35 +53,6 @@ function addRaftbeatModule(project: Project): void {
       $&`,
     'await app.listen': "app.use('/jobs', dashboard(app.get(ELECTOR), { authorize, controls: true }));\n$&",
   });
-}
-
-/** Adds a second application, which uses the module that an earlier release told users to copy. */
-async function addCopiedModule(project: Project): Promise<void> {
-  const copied = await project.exec('tar', '-xzOf', RELEASE, 'package/examples/nestjs/raft.module.ts');
-  project.write('src/raft.module.ts', copied);
-  project.write('src/copied.module.ts', project.read('src/app.module.ts'));
-  edit(project, 'src/copied.module.ts', {
-    '@Module(': "import { Jobs } from './copied-jobs';\nimport { RaftModule } from './raft.module';\n$&",
-    'imports: []': 'imports: [RaftModule.forRoot({ registry: true })]',
-    '[AppService]': '[AppService, Jobs]',
-  });
-  project.write('src/copied.ts', project.read('src/main.ts'));
-  edit(project, 'src/copied.ts', {
-    'app.module': 'copied.module',
-    'async function':
-      "import { RaftNode } from 'raftbeat';\nimport { dashboard } from 'raftbeat/dashboard';\n$&",
-    'await app.listen': `
-      app.enableShutdownHooks();
-      app.enableCors();
-      app.use('/jobs', dashboard(app.get(RaftNode), { token: '${TOKEN}', controls: true }));
-      $&`,
-  });
-  const suite = project.read('test/app.e2e-spec.ts');
-  // The stock suite of NestJS 10 never closes its application, and this module starts a node under Jest.
-  const closing = suite.includes('app.close()')
-    ? suite
-    : suite.replace("it('", 'afterEach(() => app.close());\n$&');
-  project.write('test/copied.e2e-spec.ts', closing.replace('app.module', 'copied.module'));
 }
 
 function edit(project: Project, path: string, replacements: Readonly<Record<string, string>>): void {

@@ -2,10 +2,8 @@
 import { mkdtempSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { expectWorkingDashboard } from '../../../support/dashboard/mounted.js';
-import { STEADY_TIMEOUT_MS } from '../../../support/patience.js';
 import { freeAddresses } from '../../../support/ports.js';
-import { type Project, splitBy } from '../project.js';
+import type { Project } from '../project.js';
 
 /** Returns the environment of a one-node cluster, which elects itself at once and outlasts any stall. */
 export async function singleNode(project: Project) {
@@ -45,7 +43,7 @@ export function testJest(project: Project): void {
   });
 
   test('Jest finds no open handles', async () => {
-    expect(await jest('test:e2e', '--detectOpenHandles', 'test/(app|copied)')).not.toContain('open handle');
+    expect(await jest('test:e2e', '--detectOpenHandles', 'test/app')).not.toContain('open handle');
   });
 }
 
@@ -95,20 +93,5 @@ export function testService(project: Project): void {
     expect(await (await ask('viewer', '?json')).json()).toMatchObject({
       schedules: [{ name: 'Reports.send', pausedAtMs: expect.any(Number) }],
     });
-  });
-
-  test('the module that users copied serves the dashboard, and hands its job over on SIGTERM', async () => {
-    const instances = await project.startCluster(['node', 'dist/copied.js'], {
-      JEST_WORKER_ID: '1',
-      NODE_ENV: 'test',
-      RAFTBEAT_TIMEOUT_MS: String(STEADY_TIMEOUT_MS),
-    });
-    const [leader, others] = await splitBy(instances, /report sent/);
-    expect(leader.run.output).toContain(`LOG [Raft] raftbeat: ${leader.ip} is now the leader`);
-    await expectWorkingDashboard(instances.map(({ url }) => url));
-    leader.run.signal('SIGTERM');
-    await leader.run.ends();
-    expect(leader.run.output).toContain(`${leader.ip} is no longer the leader`);
-    await splitBy(others, /report sent/);
   });
 }

@@ -19,7 +19,7 @@ export interface Settings {
   readonly directory: string;
   readonly cron: string;
   readonly runLeaseMs: number;
-  /** The `dist` folder of a release without `runLeaseMs`, to use instead of this version. */
+  /** The `dist` folder of a release to run instead of this version, without `runLeaseMs`. */
   readonly release?: string;
   /** Makes the job take this long, instead of waiting for the file `finish`. */
   readonly jobMs?: number;

@@ -33,8 +33,10 @@ describe.runIf(await hasPostgres())('with runLeaseMs on PostgreSQL,', () => {
     expect(service.events('closing'), service.output).toMatchObject([{ id: 0, detail: 'succeeded' }]);
   });
 
-  test.concurrent('a rolling upgrade from 0.4.0 and a rollback lose no run', async ({ expect }) => {
-    using previous = new Previous('0.4.0');
+  test.concurrent('a rolling upgrade from the previous release and a rollback lose no run', async ({
+    expect,
+  }) => {
+    using previous = new Previous();
     await using service = new Deployment(postgres.url);
     // The job outlasts `handoverMs`, so each stop leaves an unfinished attempt to the next leader.
     const current = { cron: '*/3 * * * * *', jobMs: 2_000 };

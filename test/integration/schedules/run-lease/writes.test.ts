@@ -1,10 +1,8 @@
-import type { Replica } from 'raftbeat/replicas';
-import type { ScheduleOptions, schedule } from 'raftbeat/schedule';
-import { MemoryRecord } from 'raftbeat/testing';
+import type { ScheduleOptions } from 'raftbeat/schedule';
+import type { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
-import { Previous } from '../../../support/previous-release.js';
 import { elected, KINDS } from '../../../support/schedules/service.js';
-import { World } from '../../../support/virtual/time.js';
+import type { World } from '../../../support/virtual/time.js';
 
 /** Due at 10 s of virtual time, and then once an hour. */
 const HOURLY = { name: 'report', cron: '30 13 * * * *' } satisfies ScheduleOptions;
@@ -19,22 +17,6 @@ async function writesOfOneRun(world: World, record: MemoryRecord): Promise<numbe
   ]);
   return swap.mock.calls.length;
 }
-
-test('in 0.4.0, a long run makes two writes', async () => {
-  using previous = new Previous('0.4.0');
-  const replicas = await previous.import<{ Replica: typeof Replica }>('./replicas');
-  const schedules = await previous.import<{ schedule: typeof schedule }>('./schedule');
-  const [world, record] = [new World(), new MemoryRecord()];
-  const clock = world.host();
-  const raft = new replicas.Replica({ record: new MemoryRecord(), clock });
-  void raft.start();
-  void schedules.schedule(
-    raft,
-    { ...HOURLY, record },
-    () => new Promise<void>((done) => clock.setTimer(done, JOB_MS)),
-  );
-  expect(await writesOfOneRun(world, record)).toBe(2);
-});
 
 test.each(KINDS)('under a stable leader of %s, runLeaseMs adds no write', async (kind) => {
   const service = await elected(kind, { usesRecord: true });
