@@ -1,5 +1,5 @@
-// Finds the cron expressions and time zones that other schedulers read differently. `Calendar` does not apply
-// these checks, because it must read every expression that was ever stored.
+// Finds the cron expressions and time zones that other schedulers read differently. `Calendar` does not refuse
+// them, because it must read every expression that was ever stored.
 import { RaftError } from '../../core/errors.js';
 import { isInterval } from './interval.js';
 import { abbreviationProblem } from './zone-abbreviations.js';

@@ -150,16 +150,6 @@ test('maxAbandoned without timeoutMs causes a warning', async () => {
   expect(cluster.ticks()).toEqual([10]);
 });
 
-test.each([-1, 1.5, '3', true, null])(
-  'maxAbandoned: %j causes a warning, and abandons no call',
-  async (value) => {
-    const { cluster } = singleNode({ ...ONE_ATTEMPT, maxAbandoned: value as number }, hang);
-    await cluster.runTo(25);
-    expect(cluster.warned('UNKNOWN_OPTION')).toEqual([expect.stringContaining('abandons no call')]);
-    expect(cluster.ticks()).toEqual([10]);
-  },
-);
-
 test.each([0, undefined])('maxAbandoned: %j needs no timeoutMs', async (maxAbandoned) => {
   const { cluster } = singleNode({ maxAbandoned });
   await cluster.runTo(1);

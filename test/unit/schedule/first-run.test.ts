@@ -25,7 +25,7 @@ describe.each(KINDS)("firstRun: 'at-startup' on %s", (kind) => {
     expect(service.ticks.map(Math.floor)).toEqual([5, 40]);
     expect(service.ticks[0], 'a whole second could be the key of a regular run').not.toBe(5);
     expect(service.leader.attempts.map(({ isManual }) => isManual === true)).toEqual([true, false]);
-    expect([...service.codes, ...service.messages('UNKNOWN_OPTION')]).toEqual([]);
+    expect(service.codes).toEqual([]);
   });
 
   test('makes another run after a restart, but not after a failover', async () => {
@@ -152,18 +152,14 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7, 8])('an outage %i ms after the start only del
 });
 
 test.each([
-  ['at-startup', 1, []],
-  ['when-due', 0, []],
-  [undefined, 0, []],
-  [true, 0, [expect.stringMatching(/no run at startup, because firstRun must be .* got true/)]],
-])('jobs.schedule with firstRun: %s makes %i runs', async (firstRun, runs, expected) => {
+  ['at-startup', 1],
+  ['when-due', 0],
+  [undefined, 0],
+])('jobs.schedule with firstRun: %s makes %i runs', async (firstRun, runs) => {
   const world = new World();
   const jobs = await startJobs({ record: new MemoryRecord(), clock: world.host(), stopOnSignals: false });
-  const warnings: string[] = [];
-  jobs.on('warning', ({ code, message }) => code === 'UNKNOWN_OPTION' && warnings.push(message));
   const job = vi.fn();
   jobs.schedule({ name: 'sync', cron: NIGHTLY.cron, firstRun: firstRun as never }, job);
   await world.advance(20_000);
   expect(job).toHaveBeenCalledTimes(runs);
-  expect(warnings).toEqual(expected);
 });

@@ -224,22 +224,17 @@ describe('the history', () => {
   });
 
   test.each([
-    ['no-errors', ['failed', 'failed'], 0],
-    ['none', [], 0],
-    [false, ['failed', 'failed'], 1],
-  ])(
-    'with history: %j, errors are removed from the state but shown locally',
-    async (history, kept, warnings) => {
-      const recent = [{ ...storedRun(0, { result: 'failed' }), instance: 'a', error: 'mail server is full' }];
-      const record = new ScheduleRecord().edit({ recent });
-      const { cluster } = singleNode({ history: history as never, maxAttempts: 1 }, fail, record);
-      await cluster.runTo(12);
-      expect(record.value).not.toContain('mail server');
-      expect(results(cluster.history)).toEqual(kept);
-      expect(cluster.faults()).toMatchObject(fault('failed', `on ${A}: mail server is down`));
-      expect(cluster.warned('UNKNOWN_OPTION')).toHaveLength(warnings);
-    },
-  );
+    ['no-errors', ['failed', 'failed']],
+    ['none', []],
+  ])('with history: %j, errors are removed from the state but shown locally', async (history, kept) => {
+    const recent = [{ ...storedRun(0, { result: 'failed' }), instance: 'a', error: 'mail server is full' }];
+    const record = new ScheduleRecord().edit({ recent });
+    const { cluster } = singleNode({ history: history as never, maxAttempts: 1 }, fail, record);
+    await cluster.runTo(12);
+    expect(record.value).not.toContain('mail server');
+    expect(results(cluster.history)).toEqual(kept);
+    expect(cluster.faults()).toMatchObject(fault('failed', `on ${A}: mail server is down`));
+  });
 
   test.each([
     ['the registry', undefined, false],

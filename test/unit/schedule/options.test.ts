@@ -1,7 +1,8 @@
+import { startJobs } from 'raftbeat/jobs';
 import { Replica } from 'raftbeat/replicas';
 import { type ScheduleOptions, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { A, B, C } from '../../support/constants.js';
 import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 import { World } from '../../support/virtual/time.js';
@@ -27,6 +28,11 @@ test.each(
     maxAttempts: [0, 1.5, '3'],
     catchUp: ['all', 'constructor', -1, Infinity, true],
     timeoutMs: [0, Number.NaN, '100'],
+    retryDelaysMs: [5_000, null, [1, -1], ['1m'], [Number.NaN], [Infinity]],
+    runLeaseMs: ['1m', -1, Infinity],
+    maxAbandoned: [-1, 1.5, '3', true, null],
+    firstRun: [true],
+    history: [false, 'off'],
     record: [{}, null, { swap() {} }],
     signal: [new AbortController()],
   }).flatMap(([option, values]) => values.map((value) => [option, value] as const)),
@@ -106,25 +112,30 @@ test('schedule() on a replica requires the `record` option, and the error does n
   );
 });
 
-test('an unknown option is also a warning of the elector: a misspelling for each schedule, any other field once', async () => {
-  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  onTestFinished(() => emitWarning.mockRestore());
-  const cluster = new ScheduleCluster();
-  for (const name of ['a', 'b']) void cluster.add({ name, runLeaseMS: 60_000, owner: 'me' } as never);
-  expect(cluster.warned('UNKNOWN_OPTION')).toEqual([
-    'schedule "a" ignores the unknown option "runLeaseMS"; did you mean "runLeaseMs"?',
-    'schedule "a" ignores the unknown option "owner"',
-    'schedule "b" ignores the unknown option "runLeaseMS"; did you mean "runLeaseMs"?',
-  ]);
-  expect(emitWarning).toHaveBeenCalledOnce();
+test.each([
+  [{ tz: 'Europe/Berlin' }, 'schedule has no option "tz"; did you mean "timeZone"?'],
+  [{ runLeaseMS: 1 }, 'schedule has no option "runLeaseMS"; did you mean "runLeaseMs"?'],
+  [{ timeout: 5 }, 'schedule has no option "timeout"; did you mean "timeoutMs"?'],
+  [
+    { retryLimit: 0 },
+    'schedule has no option "retryLimit"; did you mean "maxAttempts"? It counts the first attempt too',
+  ],
+  [{ owner: 'me' }, expect.stringMatching(/no option "owner"; remove it. The options are name, cron, /)],
+])('schedule() and jobs.schedule() reject the unknown option %j', async (options, message) => {
+  const error = { code: 'BAD_OPTION', message };
+  await expect(new ScheduleCluster().add(options as never)).rejects.toMatchObject(error);
+  const jobs = await startJobs({
+    record: new MemoryRecord(),
+    clock: new World().host(),
+    stopOnSignals: false,
+  });
+  expect(() => jobs.schedule({ name: 'report', cron: '@daily', ...options }, () => {})).toThrow(
+    expect.objectContaining(error),
+  );
 });
 
-test.each([
-  ['retryDelaysMs', /uses the default backoff, because retryDelaysMs must be a list of delays/],
-  ['runLeaseMs', /has no run lease, because runLeaseMs must be a positive, finite number/],
-  ['history', /keeps its history without errors, because history must be 'full', 'no-errors' or 'none'/],
-])('the warning about an invalid %s says what the schedule does instead', (option, text) => {
+test('an unknown option that is undefined is accepted', () => {
   const cluster = new ScheduleCluster();
-  void cluster.add({ [option]: 'off' });
-  expect(cluster.warned('UNKNOWN_OPTION')).toEqual([expect.stringMatching(text)]);
+  void cluster.add({ tz: undefined } as never);
+  expect(cluster.node(A).metrics().schedules).toHaveLength(1);
 });

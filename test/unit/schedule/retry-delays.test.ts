@@ -142,17 +142,3 @@ test('without retryDelaysMs, runNow() for a run that waits for its retry is an e
   await cluster.runTo(15);
   expect(seconds(cluster.attempts)).toEqual([10, 11, 11]);
 });
-
-test.each([
-  [5_000, '5000'],
-  [null, 'null'],
-  [[1, -1], 'an array'],
-  [['1m'], 'an array'],
-  [[Number.NaN], 'an array'],
-  [[Infinity], 'an array'],
-])('retryDelaysMs: %j is ignored with a warning', async (value, got) => {
-  const { cluster } = singleNode({ retryDelaysMs: value as never }, fail);
-  await cluster.runTo(15);
-  expect(seconds(cluster.attempts)).toEqual([10, 11, 13]);
-  expect(cluster.warned('UNKNOWN_OPTION')).toEqual([expect.stringMatching(`must be a list .* got ${got}$`)]);
-});

@@ -405,9 +405,7 @@ test('runLeaseMs is rejected without a record', async () => {
 });
 
 test.each([
-  ['1m', ['UNKNOWN_OPTION']],
-  [0, ['UNKNOWN_OPTION']],
-  [Infinity, ['UNKNOWN_OPTION']],
+  [0, []],
   [1_999, ['SUSPICIOUS_VALUE']],
   [2_000, []],
 ])('a runLeaseMs of %s causes the warnings %j', async (runLeaseMs, codes) => {

@@ -1,0 +1,162 @@
+import { CronExpressionParser } from 'cron-parser';
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { Calendar } from '../../../src/schedule/calendar/calendar.js';
+import { resolveSchedule } from '../../../src/schedule/options.js';
+import { elected, KINDS } from '../../support/schedules/service.js';
+
+/** A Monday. */
+const FROM = Date.parse('2027-01-04T11:20:30Z');
+
+const accepted = (cron: string, timeZone?: string): Calendar =>
+  resolveSchedule({ name: 'report', cron, timeZone }).calendar;
+const times = (calendar: Calendar) => calendar.upcoming(FROM, 12);
+const nextRun = (calendar: Calendar) => new Date(calendar.next(FROM)).toISOString().slice(5, 16);
+
+function refusal(cron: string, timeZone?: string): string {
+  try {
+    accepted(cron, timeZone);
+  } catch (error) {
+    expect(error).toMatchObject({ code: 'BAD_OPTION' });
+    return (error as Error).message;
+  }
+  throw new Error(`"${cron}" was accepted`);
+}
+
+const suggestions = (cron: string): string[] =>
+  [...refusal(cron).matchAll(/(?:[Ww]rite|, or) "([^"]+)"/g)].map(([, text]) => text!);
+
+test.each([
+  ['0 0 10 ? * 1', '0 0 10 ? * SUN', '01-10T10:00'],
+  ['0 0 10 ? * 2-6', '0 0 10 ? * MON-FRI', '01-05T10:00'],
+  ['0 0 10 ? * 1-1', '0 0 10 ? * SUN', '01-10T10:00'],
+  ['0 0 10 ? * 6L', '0 0 10 ? * FRIL', '01-29T10:00'],
+  ['0 0 10 ? * 6#3', '0 0 10 ? * FRI#3', '01-15T10:00'],
+  [' 0  10 ? * 6\n', '0 10 ? * FRI', '01-08T10:00'],
+  ['0 10 * * ? *', '0 10 * * ?', '01-05T10:00'],
+  ['0 10 ? * 6 *', '0 10 ? * FRI', '01-08T10:00'],
+  ['0 10 ? * L *', '0 10 ? * SAT', '01-09T10:00'],
+  ['0 10 ? * MON-FRI *', '0 10 ? * MON-FRI', '01-05T10:00'],
+  ['0/5 * * * ? *', '0/5 * * * ?', '01-04T11:25'],
+  ['* /5 * * * *', '*/5 * * * *', '01-04T11:25'],
+  ['0 * /5 * * * *', '0 */5 * * * *', '01-04T11:25'],
+  ['0 3 1-7 * MON', '0 3 1-7 * +MON', '02-01T03:00'],
+  ['0 3 01-07,15-21 * 1', '0 3 01-07,15-21 * +1', '01-18T03:00'],
+  ['0 3 */1 * MON', '0 3 */1 * +MON', '01-11T03:00'],
+  ['0 0 3 */14 * FRI', '0 0 3 */14 * +FRI', '01-15T03:00'],
+])('%j is refused, and the suggestion %j runs when its author meant', (cron, suggestion, next) => {
+  expect(suggestions(cron)[0]).toBe(suggestion);
+  expect(nextRun(accepted(suggestion))).toBe(next);
+});
+
+test.each([
+  '0 0 10 ? * 2-6',
+  '0 10 ? * 0',
+  '0 10 ? * 5L',
+  '* /5 * * * *',
+  '0 3 1-7 * MON',
+  '0 3 8-14,22-28 * 1',
+  '0 3 */10 * MON',
+  '0 3 /10 * MON',
+])('the last suggestion for %j keeps the times of the stored expression', (cron) => {
+  const stored = Calendar.fromId(`${cron} UTC`)!;
+  expect(times(accepted(suggestions(cron).at(-1)!))).toEqual(times(stored));
+});
+
+test.each(['0 10 * * ? 2027', '0 10 ? * 9 *'])(
+  '%j gets no suggestion that would run at other times',
+  (cron) => {
+    expect(suggestions(cron)).toEqual([]);
+    expect(refusal(cron)).toContain('AWS');
+  },
+);
+
+test('the suggestion for Quartz weekdays has the days of the same numbers less one in standard cron', () => {
+  const day = fc.integer({ min: 1, max: 7 });
+  const item = fc.oneof(
+    day.map((first) => (shift: number) => `${first - shift}`),
+    fc.tuple(day, day, fc.constantFrom('', '/2', '/3')).map(([a, b, step]) => {
+      return (shift: number) => `${Math.min(a, b) - shift}-${Math.max(a, b) - shift}${step}`;
+    }),
+    fc.tuple(day, fc.constantFrom('L', '#1', '#4')).map(([first, suffix]) => {
+      return (shift: number) => `${first - shift}${suffix}`;
+    }),
+  );
+  const property = fc.property(item, (write) => {
+    const standard = CronExpressionParser.parse(`0 10 * * ${write(1)}`, { currentDate: FROM, tz: 'UTC' });
+    const [suggestion] = suggestions(`0 0 10 ? * ${write(0)}`);
+    expect(times(accepted(suggestion!))).toEqual(standard.take(12).map((date) => date.getTime()));
+  });
+  fc.assert(property, { seed: 1, numRuns: 60 });
+});
+
+test.each([
+  '0 0 10 ? * MON#2',
+  '0 0 10 ? * */2',
+  '0 0 10 * * 1-5',
+  '0 0 3 1 * ?',
+  '0 3 1-7 * *',
+  '0 3 */2 * ?',
+  '0 3 1-8 * MON',
+  '0 3 1-7,15 * MON',
+  '0 3 1-31/2 * MON',
+  '0 /5 * * *',
+])('%j is accepted', (cron) => {
+  expect(accepted(cron).cron).toBe(cron);
+});
+
+test.each([
+  ['BST', 'Europe/London', 'Asia/Dhaka'],
+  ['est', 'America/New_York', 'America/Panama'],
+  ['MST', 'America/Denver', 'America/Phoenix'],
+  ['AST', 'America/Halifax', 'America/Anchorage'],
+  ['JST', 'Asia/Tokyo', 'Asia/Tokyo'],
+])(
+  'the time zone %s is refused, with %s as the likely region and %s as the old meaning',
+  (zone, meant, old) => {
+    expect(refusal('0 9 1 7 *', zone)).toMatch(new RegExp(`^timeZone: .* such as "${meant}".* as "${old}"$`));
+    expect(times(accepted('0 9 1 7 *', old))).toEqual(times(Calendar.fromId(`0 9 1 7 * ${zone}`)!));
+  },
+);
+
+test.each(['utc', 'UCT', 'GMT', 'CET', 'EET', 'MET', 'WET', 'PRC', 'ROC', 'ROK', 'Europe/London'])(
+  'the time zone %s is accepted',
+  (timeZone) => {
+    expect(accepted('0 9 * * *', timeZone).timeZone).toBe(timeZone);
+  },
+);
+
+test('an interval accepts an abbreviation, because it ignores the time zone', () => {
+  expect(accepted('@every 1h', 'EST').id).toBe('@every 1h UTC');
+});
+
+describe.each(KINDS)('a respelled schedule on %s', (kind) => {
+  const [OLD, NEW] = ['*/10 * * * * 0-6', '*/10 * * ? * SUN-SAT'];
+
+  /** Runs `OLD` until second 12, and then `cron` from second `from` until second 52. */
+  async function replace(cron: string, from: number) {
+    const service = await elected(kind);
+    const old = new AbortController();
+    await service.add({ cron: OLD, catchUp: 5, signal: old.signal }).runTo(12);
+    old.abort();
+    await service.runTo(from);
+    await service.add({ cron, catchUp: 5 }).runTo(52);
+    return service;
+  }
+
+  test('does not repeat its last run', async () => {
+    const { ticks, codes } = await replace(NEW, 13);
+    expect({ ticks, codes }).toEqual({ ticks: [10, 20, 30, 40, 50], codes: [] });
+  });
+
+  test('makes up the runs that were due while the service was down', async () => {
+    const { ticks, codes } = await replace(NEW, 35);
+    expect({ ticks, codes }).toEqual({ ticks: [10, 20, 30, 40, 50], codes: [] });
+  });
+
+  test('differs from a changed schedule, which makes up no run', async () => {
+    const { ticks, codes } = await replace('0,10,20,30,40 * * * * *', 35);
+    expect(ticks.filter((tick) => tick < 35)).toEqual([10]);
+    expect(codes).toContain('SCHEDULE_SKIPPED');
+  });
+});
