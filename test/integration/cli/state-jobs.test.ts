@@ -39,7 +39,7 @@ test('`raftbeat state` names the host and the group of a failed whileLeader job'
   await host.start();
   await host
     .group('billing')
-    .whileLeader(fail)
+    .whileLeader(fail, { retry: false })
     .catch(() => {});
   const { stdout } = await raftbeat(['state', ip, '--voters']);
   expect(stdout).toContain(`Job "fail" in group "billing" is in trouble (failed) on ${ip}\n`);

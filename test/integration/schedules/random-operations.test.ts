@@ -8,7 +8,7 @@ import { seedCount } from '../../support/brief.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { Cancels } from '../../support/schedules/cancels.js';
 import { LongRuns } from '../../support/schedules/long-runs.js';
-import { Operations } from '../../support/schedules/operations.js';
+import { DefaultOperations, Operations } from '../../support/schedules/operations.js';
 import { AimedOutages } from '../../support/schedules/outages.js';
 import { START } from '../../support/schedules/schedule-cluster.js';
 import { KINDS } from '../../support/schedules/service.js';
@@ -144,7 +144,7 @@ test.each([
   ['replicas', 'replicas', true],
 ] as const)('Operations detects that %s never emit SCHEDULE_SKIPPED', async (_, kind, usesRecord) => {
   const violation = /(lost|late) without a report/;
-  const create = (seed: number) => new Operations(kind, seed, undefined, { usesRecord });
+  const create = (seed: number) => new Operations(kind, seed, undefined, { usesRecord, runLeaseMs: 0 });
   for (const plant of [NO_SKIP_WARNING, NO_CATCH_UP_WARNING])
     expect(await planted([plant], () => findFailure(violation, create))).toMatch(violation);
 });
@@ -222,8 +222,12 @@ describe.each(KINDS)('when the schedule runs on %s,', (kind) => {
     (seed) => new Operations(kind, seed).check(),
   );
 
+  test.each(SEEDS)('with the default options, every dropped run is reported too (seed %d)', (seed) =>
+    new DefaultOperations(kind, seed).check(),
+  );
+
   test.each(SEEDS)(
-    'with runLeaseMs, a job that ignores its signal never overlaps, and its result is stored (seed %d)',
+    'with a run lease, a job that ignores its signal never overlaps, and its result is stored (seed %d)',
     (seed) => new LongRuns(kind, seed).check(),
   );
 
@@ -232,7 +236,7 @@ describe.each(KINDS)('when the schedule runs on %s,', (kind) => {
     (seed) => new Cancels(kind, seed).check(),
   );
 
-  describe.each([Operations, LongRuns, Cancels])('the checks of $name', (Simulation) => {
+  describe.each([Operations, DefaultOperations, LongRuns, Cancels])('the checks of $name', (Simulation) => {
     test.each(SEEDS)('hold if outages begin at a due time and hold requests (seed %d)', (seed) =>
       new Simulation(kind, seed).check(new AimedOutages(seed)),
     );

@@ -24,7 +24,7 @@ const NAMES = 'abc';
  *
  * | Command | Effect |
  * |---|---|
- * | `jobs JOB...` | Registers jobs with `retry` on every instance |
+ * | `jobs JOB...` | Registers jobs, which are retried, on every instance |
  * | `jobs-without-retry JOB...` | Registers jobs whose rejection the application catches |
  * | `schedule TIME` | Registers a schedule that is due at 40 s and every minute, and whose runs take that long |
  * | `break JOB WHO...` | Makes the job fail |

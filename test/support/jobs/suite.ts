@@ -214,9 +214,24 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([runs, faultsOf(leader)]).toEqual([2, []]);
     });
 
-    test('hands over leadership if its job fails, and does so again if it is later re-elected', async () => {
+    test('by default, outlives an outage that makes its job fail everywhere, and resumes the job', async () => {
+      const { world, members, until } = await startCluster(create(3));
+      const codes = new Set<string>();
+      let [isDown, runs] = [true, 0];
+      const calls = members.map(({ raft }) => {
+        raft.on('error', ({ code }) => void codes.add(code));
+        return raft.whileLeader(() => (isDown ? fail() : runs++));
+      });
+      await world.advance(8 * L);
+      isDown = false;
+      await until(() => runs > 0, 20 * L);
+      expect(await Promise.all(calls.map(outcome))).toEqual(['pending', 'pending', 'pending']);
+      expect([...codes]).toEqual(['JOB_FAILED']);
+    });
+
+    test('with retry: false, hands over leadership if its job fails, and does so again if it is later re-elected', async () => {
       const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
-      const ended = leader.raft.whileLeader(fail).catch((error) => error);
+      const ended = leader.raft.whileLeader(fail, { retry: false }).catch((error) => error);
       await untilFailover();
       await world.advance(L);
       expect([await ended, warnings]).toEqual([failure, []]);
@@ -224,14 +239,14 @@ export function jobSuite(name: string, create: CreateCluster): void {
       await until(() => leader.raft.isLeader());
       expect([warnings, faultsOf(leader)]).toEqual([['JOB_NOT_RUNNING'], ['failed']]);
       await untilFailover(3 * L);
-      void leader.raft.whileLeader(fail).catch(ignore);
+      void leader.raft.whileLeader(fail, { retry: false }).catch(ignore);
       expect(faultsOf(leader)).toEqual([]);
     });
 
     test('after a bound method fails as a job, only registering the same method again clears the failure', async () => {
       const { world, leader } = await startCluster(create(1));
       const service = { isDown: true, send: () => service.isDown && fail(), warm: ignore };
-      void leader.raft.whileLeader(service.send.bind(service)).catch(ignore);
+      void leader.raft.whileLeader(service.send.bind(service), { retry: false }).catch(ignore);
       await world.advance(L / 2);
       service.isDown = false;
       void leader.raft.whileLeader(service.warm.bind(service));
@@ -272,9 +287,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
         const { members, others, until } = await startCluster(create(3));
         let works = false;
         for (const member of members)
-          void member.raft.whileLeader(member === others[index] ? () => (works = true) : fail, {
-            retry: true,
-          });
+          void member.raft.whileLeader(member === others[index] ? () => (works = true) : fail);
         await until(() => works, 10 * L);
       },
     );
@@ -283,8 +296,8 @@ export function jobSuite(name: string, create: CreateCluster): void {
       const { world, leader, others, until } = await startCluster(create(2));
       const error = gate();
       let runs = 0;
-      void leader.raft.whileLeader(fail, { retry: true });
-      void others[0].raft.whileLeader(() => ++runs === 1 && error.shut.then(fail), { retry: true });
+      void leader.raft.whileLeader(fail);
+      void others[0].raft.whileLeader(() => ++runs === 1 && error.shut.then(fail));
       await world.advance(25 * L);
       error.open();
       await until(() => runs === 2, 10 * L);
@@ -293,13 +306,12 @@ export function jobSuite(name: string, create: CreateCluster): void {
     test('reaches the only node on which it works, although another job has failed there', async () => {
       const { world, leader, others, until } = await startCluster(create(3));
       let runs = 0;
-      void leader.raft.whileLeader(() => runs++, { retry: true });
+      void leader.raft.whileLeader(() => runs++);
       await world.advance(L);
-      leader.raft.whileLeader(fail).catch(ignore);
+      leader.raft.whileLeader(fail, { retry: false }).catch(ignore);
       await world.advance(3 * L);
       // These failures are so slow that the first node's backoff ends before the second node fails.
-      for (const { raft } of others)
-        void raft.whileLeader(() => sleeper(world)(25 * L).then(fail), { retry: true });
+      for (const { raft } of others) void raft.whileLeader(() => sleeper(world)(25 * L).then(fail));
       await until(() => runs > 1, 120 * L);
     });
 
@@ -308,7 +320,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       const messages: string[] = [];
       for (const { raft } of members) {
         raft.on('error', ({ message }) => void messages.push(message));
-        void raft.whileLeader(fail, { retry: true });
+        void raft.whileLeader(fail);
       }
       await world.advance(12 * L);
       const health = members.find(({ raft }) => raft.isLeader())?.service.metrics().health;
@@ -322,7 +334,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       'without retry, reaches a restarted node soon, however old the failure is',
       async () => {
         const { world, members, until } = await startCluster(create(2));
-        for (const { raft } of members) raft.whileLeader(fail).catch(ignore);
+        for (const { raft } of members) raft.whileLeader(fail, { retry: false }).catch(ignore);
         await world.advance(180 * L);
         const { raft, service } = members.find((member) => !member.raft.isLeader()) as JobMember;
         let hasRun = false;
@@ -336,7 +348,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     test('is reported in the health status until the job is retried', async () => {
       const { leader, until } = await startCluster(create(1));
       const signals: AbortSignal[] = [];
-      void leader.raft.whileLeader(({ signal }) => signals.push(signal) === 1 && fail(), { retry: true });
+      void leader.raft.whileLeader(({ signal }) => signals.push(signal) === 1 && fail());
       await settle();
       expect(faultsOf(leader)).toEqual(['retrying']);
       await until(() => signals.length === 2);
@@ -345,7 +357,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
 
     test('does not cause a failover until the job that started it has ended', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
-      const outer = slowJob(L, () => leader.raft.whileLeader(fail).catch(ignore));
+      const outer = slowJob(L, () => leader.raft.whileLeader(fail, { retry: false }).catch(ignore));
       await untilFailover();
       expect([outer.hasEnded, warnings]).toEqual([true, []]);
     });
@@ -357,7 +369,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
         let signal = AbortSignal.abort();
         for (const { raft } of members) {
           void raft.whileLeader((context) => (signal = context.signal));
-          void raft.whileLeader(fail, { retry: true });
+          void raft.whileLeader(fail);
         }
         await world.advance(20 * L);
         let running = 0;
@@ -391,7 +403,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
             void untilAborted(context).then(resolve);
           });
         };
-        void member.raft.whileLeader(job, { retry: true });
+        void member.raft.whileLeader(job);
       };
       members.forEach(register);
       await world.advance(10 * L + 4 * failsAfterMs);

@@ -40,7 +40,7 @@ export class Cancels {
     this.#service = new Service(kind, { seed, usesRecord });
     const { random, record } = this.#service;
     this.#options = {
-      runLeaseMs: usesRecord && random.chance(0.6) ? RUN_LEASE_MS : undefined,
+      runLeaseMs: usesRecord && random.chance(0.6) ? RUN_LEASE_MS : 0,
       retryDelaysMs: random.pick([undefined, [3_000, 3_000]]),
     };
     const swap = record.swap.bind(record);
@@ -84,7 +84,7 @@ export class Cancels {
       if (signal.reason?.code === 'ABORTED' && !this.#sent.has(ms))
         this.#violate(ms, 'was canceled by mistake');
     }
-    if (this.#options.runLeaseMs === undefined) return;
+    if (this.#options.runLeaseMs === 0) return;
     for (const { instance, ms } of this.#returned)
       if (!this.#crashed.has(instance) && !this.#storedSuccesses.has(ms))
         this.#violate(ms, 'lost its success');
@@ -107,8 +107,7 @@ export class Cancels {
   readonly #job: Job = async ({ scheduledAt, signal }, instance) => {
     const { random } = this.#service;
     const call = { instance, ms: scheduledAt.getTime(), signal, hasEnded: false };
-    if (this.#options.runLeaseMs !== undefined && this.#running.length > 0)
-      this.#violate(call.ms, 'overlaps');
+    if (this.#options.runLeaseMs !== 0 && this.#running.length > 0) this.#violate(call.ms, 'overlaps');
     this.#calls.push(call);
     try {
       if (!this.#isFaulty) return;

@@ -12,7 +12,7 @@ const NAMES = ['first', 'second'];
 
 /**
  * Runs two schedules while injecting random failures. The schedules keep their state in the registry if the
- * seed is even, and in an unreliable `SharedRecord` if the seed is odd.
+ * seed is even, and in an unreliable `SharedRecord` if the seed is odd. They have no run lease.
  */
 export class FaultyRun {
   readonly #cluster = new ScheduleCluster([A, B, C], { handoverMs: 1_000 });
@@ -95,6 +95,7 @@ export class FaultyRun {
       maxAttempts: this.#maxAttempts,
       timeoutMs: 1_500,
       record,
+      runLeaseMs: 0,
     };
     const all = NAMES.map((name) =>
       this.#cluster.add({ ...options, name }, (context) => this.#job(name, peer, context), [peer]),

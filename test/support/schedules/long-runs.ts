@@ -8,6 +8,7 @@ import { L } from '../constants.js';
 import { type AimedOutages, expectOneErrorPerResult } from './outages.js';
 import { fail, hang, START } from './schedule-cluster.js';
 import {
+  DEFAULT_RUN_LEASE_MS,
   DELIVERY_MS,
   FAILOVER_MS,
   type Instance,
@@ -56,7 +57,7 @@ class AuditedRecord extends MemoryRecord {
 }
 
 /**
- * Puts a schedule with `runLeaseMs` through seeded faults that the option promises to withstand: outages and
+ * Puts a schedule with a run lease through seeded faults that the lease promises to withstand: outages and
  * pauses last less than half of it, jobs end before their timeout, and the state is never deleted. The job
  * ignores its signal. A last fault then outlasts the run lease, which must abort the signal in time.
  */
@@ -94,7 +95,7 @@ export class LongRuns {
     };
     this.#options = {
       cron: random.pick(['*/20 * * * * *', '30 * * * * *']),
-      runLeaseMs: random.pick([10_000, 20_000, 60_000]),
+      runLeaseMs: random.pick([10_000, 20_000, DEFAULT_RUN_LEASE_MS]),
       retryDelaysMs: random.pick([undefined, [3_000], [500, 20_000]]),
       maxAttempts: random.pick([undefined, undefined, 1, 2]),
       timeoutMs: random.pick([undefined, 3 * LONGEST_JOB_MS]),
@@ -248,7 +249,9 @@ export class LongRuns {
     this.#controllers.get(instance)?.abort();
     this.#controllers.set(instance, controller);
     if (this.#running?.instance === instance) this.#watchReload(this.#running);
-    void instance.add({ ...this.#options, signal: controller.signal }, this.#job);
+    const { runLeaseMs: ms, ...options } = this.#options;
+    const runLeaseMs = ms === DEFAULT_RUN_LEASE_MS ? undefined : ms;
+    void instance.add({ ...options, runLeaseMs, signal: controller.signal }, this.#job);
   }
 
   /** A schedule that is reloaded during `call` does not read the state until that call's result is stored. */

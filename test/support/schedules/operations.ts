@@ -6,7 +6,7 @@ import { SimRandom } from '../../../src/testing/sim/random.js';
 import { L } from '../constants.js';
 import { type AimedOutages, expectOneErrorPerResult } from './outages.js';
 import { fail, START } from './schedule-cluster.js';
-import { FAILOVER_MS, type Instance, type Job, type Kind, Service } from './service.js';
+import { DEFAULT_RUN_LEASE_MS, FAILOVER_MS, type Instance, type Job, type Kind, Service } from './service.js';
 import { UnconfirmedSkips } from './unconfirmed-skips.js';
 
 const PERIOD_MS = 12_000;
@@ -51,7 +51,8 @@ interface Deletion {
   isForgotten?: boolean;
 }
 
-interface Variant extends Pick<ScheduleOptions, 'runLeaseMs' | 'retryDelaysMs'> {
+/** An option that is set to `undefined` gets its default. */
+interface Variant extends Pick<ScheduleOptions, 'runLeaseMs' | 'retryDelaysMs' | 'maxAttempts'> {
   readonly usesRecord: boolean;
 }
 
@@ -60,7 +61,7 @@ function drawVariant(kind: Kind, seed: number): Variant {
   const usesRecord = kind !== 'nodes' || random.chance(0.4);
   return {
     usesRecord,
-    runLeaseMs: usesRecord ? random.pick([undefined, 6_000]) : undefined,
+    runLeaseMs: usesRecord ? random.pick([0, 6_000]) : 0,
     retryDelaysMs: random.pick([undefined, undefined, [3_000], [500, 20_000]]),
   };
 }
@@ -80,6 +81,7 @@ export class Operations {
   readonly unconfirmedSkips: UnconfirmedSkips = new UnconfirmedSkips();
   readonly #service: Service;
   readonly #options: Partial<ScheduleOptions>;
+  readonly #runLeaseMs: number;
   /** When each instance registered the schedule, and when it stopped. */
   readonly #lives = new Map<Instance, { from: number; until: number }>();
   /** When each run completed. */
@@ -111,11 +113,12 @@ export class Operations {
     this.#hardware = new SimRandom(seed, 'hardware');
     const { random } = this.#service;
     this.#options = {
-      ...options,
       catchUp: random.pick<ScheduleOptions['catchUp']>(['latest', 'none', 3]),
       maxAttempts: random.pick([undefined, undefined, 1, 2]),
       timeoutMs: random.pick([undefined, 4_000]),
+      ...options,
     };
+    this.#runLeaseMs = options.runLeaseMs ?? (usesRecord ? DEFAULT_RUN_LEASE_MS : 0);
   }
 
   async check(outages?: AimedOutages): Promise<void> {
@@ -133,7 +136,7 @@ export class Operations {
     this.#isFaulty = false;
     for (const release of this.#hung) release();
     for (const instance of service.instances) if (!this.#lives.has(instance)) this.#register(instance);
-    await this.#advance(CALM_MS + PERIOD_MS);
+    await this.#advance(Math.max(CALM_MS, this.#runLeaseMs + FAILOVER_MS) + PERIOD_MS);
     expect(this.#unaccounted(end), 'runs that were lost without a report').toEqual([]);
     expect(service.ticks.at(-1), 'the schedule is still running').toBeGreaterThan(
       world.now / 1_000 - PERIOD_MS / 1_000 - 1,
@@ -291,7 +294,7 @@ export class Operations {
     if (life !== undefined) life.until = START + service.world.now;
     if (how === 'deploy') {
       // With a run lease, `stop()` waits for a job that hangs.
-      const grace = this.#options.runLeaseMs === undefined ? [] : [instance.work(GRACE_MS)];
+      const grace = this.#runLeaseMs === 0 ? [] : [instance.work(GRACE_MS)];
       await this.#finish(Promise.race([instance.process.stop(), ...grace]));
     }
     service.kill(instance);
@@ -357,5 +360,12 @@ export class Operations {
     for (const instance of instances)
       if (kind === 'groups' && instance.hasHeldCall && instance.status?.hasRecentLoss)
         this.#heldLosses.push({ instance, time: world.now });
+  }
+}
+
+/** `Operations` on a schedule that has a record, and the default run lease, attempts and retry delays. */
+export class DefaultOperations extends Operations {
+  constructor(kind: Kind, seed: number) {
+    super(kind, seed, undefined, { usesRecord: true, maxAttempts: undefined });
   }
 }

@@ -32,6 +32,8 @@ export const HANDOVER_MS = L;
 /** A schedule assumes that a failover delays a run by at most this long. */
 export const FAILOVER_MS = HANDOVER_MS + 4 * L;
 
+export const DEFAULT_RUN_LEASE_MS = 60_000;
+
 /** A request that an outage has held arrives within this time after the outage. */
 export const DELIVERY_MS = 2_000;
 

@@ -116,7 +116,7 @@ export class Workload {
         jobs.delete(name);
         if (this.#options.jobEndMs) await sleep(clock, this.#options.jobEndMs);
       };
-      void elector.whileLeader(job, { retry: true }).catch(() => {});
+      void elector.whileLeader(job).catch(() => {});
     }
   }
 

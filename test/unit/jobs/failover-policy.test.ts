@@ -183,7 +183,7 @@ describe('when a node with a failed job (no `retry` option) is re-elected', () =
   ])('another job counts as such work (registered: %s)', async (hasOtherJob, transfers) => {
     const owner = new FakeOwner();
     if (hasOtherJob) void owner.runner.whileLeader(() => {});
-    owner.runner.whileLeader(() => Promise.reject(new Error('no spool'))).catch(() => {});
+    owner.runner.whileLeader(() => Promise.reject(new Error('no spool')), { retry: false }).catch(() => {});
     for (let timeouts = 0; timeouts < 170; timeouts++, await owner.world.advance(L))
       if (!owner.hasLease) owner.elect();
     expect(owner.transfers).toHaveLength(transfers);

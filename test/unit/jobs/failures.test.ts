@@ -27,9 +27,12 @@ describe('when a job throws on the leader', () => {
         workers.push(ip);
         return untilAborted(context);
       });
-    const ended = leader.node.whileLeader(() => {
-      throw failure;
-    });
+    const ended = leader.node.whileLeader(
+      () => {
+        throw failure;
+      },
+      { retry: false },
+    );
     const rejected = expect(ended).rejects.toBe(failure);
     await cluster.until(() => workers.length > 0);
     await rejected;
@@ -45,7 +48,7 @@ describe('when a job throws on the leader', () => {
       await new Promise<void>((resolve) => void leader.host.setTimer(resolve, L));
       working = false;
     });
-    const ended = leader.node.whileLeader(() => Promise.reject(failure));
+    const ended = leader.node.whileLeader(() => Promise.reject(failure), { retry: false });
     void ended.catch(() => {});
     await cluster.until(() => cluster.leaders.some((ip) => ip !== leader.ip));
     expect(working).toBe(false);
@@ -59,7 +62,7 @@ describe('when a job throws on the leader', () => {
     const failAtOnce = (): never => {
       throw failure;
     };
-    await expect(node.whileLeader(failAtOnce)).rejects.toBe(failure);
+    await expect(node.whileLeader(failAtOnce, { retry: false })).rejects.toBe(failure);
     expect(node.isLeader()).toBe(true);
     expect(errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
   });
@@ -67,7 +70,7 @@ describe('when a job throws on the leader', () => {
   test('the node reports JOB_FAILED if it becomes the leader again without a registered job', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
-    const ended = leader.node.whileLeader(() => Promise.reject(failure)).catch(() => {});
+    const ended = leader.node.whileLeader(() => Promise.reject(failure), { retry: false }).catch(() => {});
     await cluster.until(() => followers.some(({ node }) => node.isLeader()));
     await ended;
     void cluster.node(cluster.leaders[0] ?? '').resign(leader.ip);
@@ -81,14 +84,11 @@ describe('when a job throws on the leader', () => {
     const { node, errors } = cluster.peer(A);
     const begun: number[] = [];
     const tokens: number[] = [];
-    const ended = node.whileLeader(
-      ({ fencingToken }) => {
-        begun.push(cluster.now);
-        tokens.push(fencingToken);
-        throw failure;
-      },
-      { retry: true },
-    );
+    const ended = node.whileLeader(({ fencingToken }) => {
+      begun.push(cluster.now);
+      tokens.push(fencingToken);
+      throw failure;
+    });
     await cluster.until(() => begun.length === 6, 100 * L);
     const pauses = begun.slice(1).map((at, index) => Math.round((at - (begun[index] ?? 0)) / L));
     expect(pauses).toEqual([2, 4, 8, 16, 20]);
@@ -110,7 +110,7 @@ describe('when a job throws on the leader', () => {
       ended.push(cluster.now);
       throw failure;
     };
-    void node.whileLeader(work, { retry: true });
+    void node.whileLeader(work);
     await cluster.until(() => pauses.length === 6, 100 * L);
     expect(pauses.slice(1)).toEqual([2, 4, 8, 2, 4]);
   });
@@ -120,13 +120,10 @@ describe('when a job throws on the leader', () => {
     const { node, errors } = cluster.peer(A);
     await node.start();
     let runs = 0;
-    void node.whileLeader(
-      () => {
-        runs++;
-        throw failure;
-      },
-      { retry: true },
-    );
+    void node.whileLeader(() => {
+      runs++;
+      throw failure;
+    });
     await cluster.until(() => runs === 3, 20 * L);
     expect(errors.map(({ code }) => code)).toEqual(['JOB_FAILED', 'JOB_FAILED', 'JOB_FAILED']);
   });
@@ -139,7 +136,7 @@ describe('when a job throws on the leader', () => {
       startedAt.push(cluster.now);
       throw failure;
     };
-    void leader.node.whileLeader(job, { retry: true });
+    void leader.node.whileLeader(job);
     await cluster.until(() => cluster.leaders.some((ip) => ip !== leader.ip));
     void cluster.node(cluster.leaders[0] ?? '').resign(leader.ip);
     await cluster.advance(L);
@@ -154,12 +151,15 @@ test('if the lease expires during a process pause, an error thrown afterwards do
   const cluster = new NodeCluster();
   const { leader } = await cluster.elect();
   let wake = (): void => {};
-  const ended = leader.node.whileLeader(async () => {
-    await new Promise<void>((resolve) => {
-      wake = resolve;
-    });
-    throw failure;
-  });
+  const ended = leader.node.whileLeader(
+    async () => {
+      await new Promise<void>((resolve) => {
+        wake = resolve;
+      });
+      throw failure;
+    },
+    { retry: false },
+  );
   await settle();
   leader.host.stall();
   await cluster.advance(3 * L);
@@ -254,7 +254,9 @@ describe.each(sweep(PEER_CLUSTERS))('%s: after a job without `retry` has failed'
     const errors: string[] = [];
     leader.raft.on('error', ({ code }) => errors.push(code));
     const register = (fails: boolean) =>
-      void leader.raft.whileLeader(() => fails && Promise.reject(new Error('down'))).catch(() => {});
+      void leader.raft
+        .whileLeader(() => fails && Promise.reject(new Error('down')), { retry: false })
+        .catch(() => {});
     register(true);
     await untilFailover();
     await world.advance(L);
@@ -283,7 +285,7 @@ describe.each(sweep(PEER_CLUSTERS))('%s', (_, create) => {
       delayTransferReplies(cluster.network, () => delayMs);
       const signals: AbortSignal[] = [];
       void leader.raft.whileLeader(({ signal }) => signals.push(signal));
-      void others[0].raft.whileLeader(fail, { retry: true });
+      void others[0].raft.whileLeader(fail);
       await settle();
       leader.raft.resign().catch(() => {});
       await world.advance(2 * L);
@@ -295,7 +297,7 @@ describe.each(sweep(PEER_CLUSTERS))('%s', (_, create) => {
     const { world, leader, others, until } = await startCluster(create(3));
     await others[0].service.stop();
     await world.advance(L);
-    void leader.raft.whileLeader(fail, { retry: true });
+    void leader.raft.whileLeader(fail);
     await until(() => others[1]?.raft.isLeader() === true, L / 2);
   });
 });
@@ -304,7 +306,7 @@ test('a failing job moves to another node even under the Nacos rules, which have
   let draws = 0;
   const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random: () => (++draws * 0.618) % 1 });
   const { leader } = await cluster.elect();
-  void leader.node.whileLeader(fail, { retry: true });
+  void leader.node.whileLeader(fail);
   await cluster.advance(4 * L);
   expect(cluster.leaders).toEqual([expect.not.stringMatching(leader.ip)]);
 });
@@ -312,7 +314,8 @@ test('a failing job moves to another node even under the Nacos rules, which have
 test("after a group's job fails on a host, leader balancing skips that host until a new job is registered there", async () => {
   const hosts = new HostCluster([A, B, C], { groups: 3, heartbeatMs: L / 4 });
   const { raft, events } = hosts.site(A);
-  for (const group of raft.groups) group.whileLeader(() => Promise.reject(new Error('down'))).catch(() => {});
+  for (const group of raft.groups)
+    group.whileLeader(() => Promise.reject(new Error('down')), { retry: false }).catch(() => {});
   await hosts.start();
   await hosts.advance(12 * L);
   events.length = 0;

@@ -21,7 +21,7 @@ describe('after a job without `retry` has failed', () => {
   test('aborting the signal passed to whileLeader() clears the reported failure', async () => {
     const owner = loneLeader();
     const controller = new AbortController();
-    await owner.runner.whileLeader(fail, { signal: controller.signal }).catch(() => {});
+    await owner.runner.whileLeader(fail, { signal: controller.signal, retry: false }).catch(() => {});
     expect(owner.faults).toEqual(['failed']);
     controller.abort();
     expect(owner.faults).toEqual([]);
@@ -29,7 +29,7 @@ describe('after a job without `retry` has failed', () => {
 
   test('stopping the node clears the reported failure', async () => {
     const owner = loneLeader();
-    await owner.runner.whileLeader(fail).catch(() => {});
+    await owner.runner.whileLeader(fail, { retry: false }).catch(() => {});
     owner.runner.onStopped();
     expect(owner.faults).toEqual([]);
   });
@@ -37,7 +37,7 @@ describe('after a job without `retry` has failed', () => {
   test('and an identical job has failed too, registering one of them again clears only its own failure', async () => {
     const owner = loneLeader();
     const [first, second] = ['first', 'second'].map((name) => () => Promise.reject(new Error(name)));
-    await Promise.allSettled([owner.runner.whileLeader(first!), owner.runner.whileLeader(second!)]);
+    await Promise.allSettled([first!, second!].map((job) => owner.runner.whileLeader(job, { retry: false })));
     expect(owner.errors.map(({ cause }) => String(cause))).toEqual(['Error: first', 'Error: second']);
     owner.elect(B);
     void owner.runner.whileLeader(second!);
@@ -48,7 +48,7 @@ describe('after a job without `retry` has failed', () => {
     const owner = loneLeader();
     const before = () => fail();
     const after = () => fail();
-    await owner.runner.whileLeader(before).catch(() => {});
+    await owner.runner.whileLeader(before, { retry: false }).catch(() => {});
     owner.elect(B);
     void owner.runner.whileLeader(after);
     expect(owner.faults).toEqual([]);
@@ -58,7 +58,7 @@ describe('after a job without `retry` has failed', () => {
 describe('after a job with `retry` has failed', () => {
   test('a follower avoids becoming the leader until ten times the retry backoff has passed', async () => {
     const owner = loneLeader();
-    void owner.runner.whileLeader(fail, { retry: true });
+    void owner.runner.whileLeader(fail);
     await settle();
     owner.elect(B);
     await owner.world.advance(20 * L - 1);
@@ -70,7 +70,7 @@ describe('after a job with `retry` has failed', () => {
   test('a node that is re-elected after the backoff reruns the job without a warning', async () => {
     const owner = loneLeader();
     let runs = 0;
-    void owner.runner.whileLeader(() => (runs++ === 0 ? fail() : undefined), { retry: true });
+    void owner.runner.whileLeader(() => (runs++ === 0 ? fail() : undefined));
     await settle();
     owner.elect(B);
     await owner.world.advance(3 * L);
@@ -90,7 +90,7 @@ describe('when a job with `retry` keeps failing after short runs', () => {
       await new Promise<void>((resolve) => void owner.options.clock.setTimer(resolve, ms));
       throw failure;
     };
-    void owner.runner.whileLeader(job, { retry: true });
+    void owner.runner.whileLeader(job);
     await settle();
     return { owner, starts };
   }
@@ -115,7 +115,7 @@ describe('when a job with `retry` keeps failing after short runs', () => {
 
 test('a healthy job with the `retry` option causes no failover', async () => {
   const owner = new FakeOwner();
-  void owner.runner.whileLeader(() => gate().shut, { retry: true });
+  void owner.runner.whileLeader(() => gate().shut);
   owner.elect();
   await owner.world.advance(3 * L);
   expect(owner.transfers).toEqual([]);
@@ -124,7 +124,7 @@ test('a healthy job with the `retry` option causes no failover', async () => {
 test("when a job throws, the job's signal is aborted with the thrown error as the cause", async () => {
   const owner = loneLeader();
   const signals: AbortSignal[] = [];
-  void owner.runner.whileLeader(({ signal }) => signals.push(signal) && fail(), { retry: true });
+  void owner.runner.whileLeader(({ signal }) => signals.push(signal) && fail());
   await settle();
   expect(signals[0]?.reason).toMatchObject({ code: 'JOB_FAILED', cause: failure });
 });

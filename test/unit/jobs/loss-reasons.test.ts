@@ -20,7 +20,7 @@ describe.each(KINDS)('the log of %s', (kind) => {
     const first = service.leader;
     const jobs = service.instances.map(({ raft }) => {
       const job = vi.fn(untilAborted).mockImplementationOnce(fail);
-      void raft.whileLeader(job, { retry: true });
+      void raft.whileLeader(job);
       return job;
     });
     expect(await service.world.until(() => jobs.some(({ mock }) => mock.calls.length > 1), 30 * L)).toBe(

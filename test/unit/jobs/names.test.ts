@@ -76,7 +76,7 @@ describe.each([...PEER_CLUSTERS, ['Replica', replicas] as const])('%s', (_, crea
   test('a former leader still lists its failed job as retrying', async () => {
     const { world, leader } = await startCluster(create(2));
     leader.raft.on('error', doNothing);
-    void leader.raft.whileLeader(poll, { retry: true });
+    void leader.raft.whileLeader(poll);
     await world.advance(3 * L);
     expect([leader.raft.isLeader(), jobsOf(leader)]).toEqual([false, ['poll: retrying']]);
   });
@@ -84,7 +84,7 @@ describe.each([...PEER_CLUSTERS, ['Replica', replicas] as const])('%s', (_, crea
   test("a failure is cleared by a job with the same name, but not by another tenant's", async () => {
     const { world, leader } = await startCluster(create(1));
     const register = (name: string, work: () => void): void =>
-      void leader.raft.whileLeader(() => work(), { name }).catch(doNothing);
+      void leader.raft.whileLeader(() => work(), { name, retry: false }).catch(doNothing);
     register('tenant-1', poll);
     await world.advance(L / 2);
     register('tenant-2', doNothing);
@@ -96,10 +96,10 @@ describe.each([...PEER_CLUSTERS, ['Replica', replicas] as const])('%s', (_, crea
   test('a named failure is cleared by other code under that name, or by the same code without one', async () => {
     const { world, leader } = await startCluster(create(1));
     for (const name of [undefined, 'a', 'b'])
-      void leader.raft.whileLeader(name ? poll : () => poll(), { name }).catch(doNothing);
+      void leader.raft.whileLeader(name ? poll : () => poll(), { name, retry: false }).catch(doNothing);
     await world.advance(L / 2);
     void leader.raft.whileLeader(doNothing, { name: 'b' });
-    void leader.raft.whileLeader(poll).catch(doNothing);
+    void leader.raft.whileLeader(poll, { retry: false }).catch(doNothing);
     expect(leader.service.metrics().health.jobFaults).toMatchObject([
       { message: expect.stringContaining('the whileLeader job failed') },
     ]);
@@ -150,7 +150,7 @@ test('a job takes the lowest number that no open or failed job has', async () =>
   const { world, leader } = await startCluster(replicas(1));
   const register = (work: () => void = doNothing): AbortController => {
     const cancel = new AbortController();
-    void leader.raft.whileLeader(work, { signal: cancel.signal }).catch(doNothing);
+    void leader.raft.whileLeader(work, { signal: cancel.signal, retry: false }).catch(doNothing);
     return cancel;
   };
   const namesake = (): (() => void) => Object.defineProperty(() => {}, 'name', { value: 'poll' });

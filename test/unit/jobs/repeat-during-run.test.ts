@@ -15,7 +15,7 @@ test.each([
     fault: () => null,
     runningAttempt: () => attempt,
   }));
-  owner.runner.whileLeader(() => Promise.reject(new Error('no spool'))).catch(() => {});
+  owner.runner.whileLeader(() => Promise.reject(new Error('no spool')), { retry: false }).catch(() => {});
   for (let timeouts = 0; timeouts < 170; timeouts++, await owner.world.advance(L))
     if (!owner.hasLease) owner.elect();
   expect(owner.transfers).toHaveLength(transfers);

@@ -180,7 +180,7 @@ describe('while start() is pending', () => {
 
 test('when a job throws, whileLeader() rejects only after the handover has finished', async () => {
   const { runner, step } = await leaderWithJob();
-  const ended = runner.whileLeader(() => Promise.reject(new Error('down')));
+  const ended = runner.whileLeader(() => Promise.reject(new Error('down')), { retry: false });
   expect(await outcome(ended)).toBe('pending');
   step.open();
   expect(await outcome(ended)).toBe('rejected');

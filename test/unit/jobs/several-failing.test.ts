@@ -48,7 +48,7 @@ class Trial {
         if (raft.isLeader()) this.leaders.push(instance);
       },
     );
-    for (const job of hasPoller ? [poller, mailer] : [mailer]) void raft.whileLeader(job, { retry: true });
+    for (const job of hasPoller ? [poller, mailer] : [mailer]) void raft.whileLeader(job);
   }
 
   pass(timeouts: number): Promise<void> {
@@ -124,7 +124,7 @@ describe('a replica with a failing job', () => {
     const trial = await Trial.start('replicas', 2, 1, false);
     const { leader, followers } = trial.service;
     trial.leaders.length = 0;
-    void leader.raft.whileLeader(() => Promise.reject(new Error('the pool is closed')), { retry: true });
+    void leader.raft.whileLeader(() => Promise.reject(new Error('the pool is closed')));
     await trial.pass(30);
     expect(trial.leaders).toEqual([followers[0], leader]);
   });
@@ -191,7 +191,7 @@ describe('a replica with a failing job', () => {
 
   test('does not count a job that has returned as a second failing job', async () => {
     const trial = await Trial.start('replicas', 2, 1, false);
-    void trial.service.leader.raft.whileLeader(() => {}, { retry: true });
+    void trial.service.leader.raft.whileLeader(() => {});
     await trial.pass(25);
     expect(trial.lastReport('mailer')).toMatch(/has failed on every instance.*resign\(\)/);
   });

@@ -9,7 +9,7 @@ test('a failed job reaches a voter whose round trip spans several heartbeats', a
   const [near, far] = followers;
   cluster.network.treat((_from, to) => (to === far.ip ? { does: 'carry', replyMs: 90 } : null));
   await cluster.advance(L);
-  for (const { node } of [leader, near]) void node.whileLeader(fail, { retry: true });
+  for (const { node } of [leader, near]) void node.whileLeader(fail);
   await cluster.advance(2 * L);
   expect(cluster.leaders).toEqual([far.ip]);
 });
@@ -19,7 +19,9 @@ test('a new leader whose job fails does not wait if every voter has answered', a
   await cluster.elect();
   await cluster.advance(L);
   const since = cluster.now;
-  await cluster.settle(Promise.allSettled(cluster.peers.map(({ node }) => node.whileLeader(fail))));
+  await cluster.settle(
+    Promise.allSettled(cluster.peers.map(({ node }) => node.whileLeader(fail, { retry: false }))),
+  );
   expect(cluster.now - since).toBeLessThan(H / 4);
 });
 
@@ -31,7 +33,7 @@ test.each([true, false])(
     const [next, silent] = followers;
     cluster.network.isolate(silent.ip);
     await cluster.advance(L / 2);
-    for (const { node } of [leader, next]) void node.whileLeader(fail, { retry: true });
+    for (const { node } of [leader, next]) void node.whileLeader(fail);
     await cluster.until(() => next.errors.length > 0);
     await cluster.advance(1);
     const since = cluster.now;
@@ -69,7 +71,7 @@ test.each(['nodes', 'groups'])(
     await cluster.advance(L);
     const faulty = leader();
     elector(faulty)
-      .whileLeader(fail)
+      .whileLeader(fail, { retry: false })
       .catch(() => {});
     await cluster.advance(L);
     const stopping = leader();

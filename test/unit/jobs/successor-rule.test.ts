@@ -141,8 +141,8 @@ const CONDITIONS: readonly Condition[] = [
       await advance(2.1 * H);
     },
   },
-  { name: 'has a failed job', takesOver: false, job: [fail] },
-  { name: 'has a failed job with retry', takesOver: false, job: [fail, { retry: true }] },
+  { name: 'has a failed job', takesOver: false, job: [fail, { retry: false }] },
+  { name: 'has a failed job with retry', takesOver: false, job: [fail] },
   { name: 'has a hung job', takesOver: false, job: [() => new Promise(ignore)] },
 ];
 

@@ -112,7 +112,7 @@ describe.each([
       await cluster.advance(L);
     }
     elector(LEADER)
-      .whileLeader(() => Promise.reject(new Error('the database is down')))
+      .whileLeader(() => Promise.reject(new Error('the database is down')), { retry: false })
       .catch(() => {});
     expect(await successor()).toBe(BACKUP);
   });
@@ -151,7 +151,7 @@ describe.each([
     const { cluster, elector } = setup;
     cluster.network.treat((_from, to) => (to === LEADER ? { does: 'carry', replyMs: H / 2 } : null));
     elector(BACKUP)
-      .whileLeader(() => Promise.reject(new Error('no spool')))
+      .whileLeader(() => Promise.reject(new Error('no spool')), { retry: false })
       .catch(() => {});
     const asked = cluster.network.sent.length;
     void elector(LEADER).resign();

@@ -361,11 +361,14 @@ describe('whileLeader()', () => {
     const { leader, followers } = await cluster.elect();
     const failure = new Error('broken pipe');
     const tokens: number[] = [];
-    void leader.node.whileLeader(async ({ signal, fencingToken }) => {
-      tokens.push(fencingToken);
-      await new Promise((resolve) => signal.addEventListener('abort', resolve));
-      throw failure;
-    });
+    void leader.node.whileLeader(
+      async ({ signal, fencingToken }) => {
+        tokens.push(fencingToken);
+        await new Promise((resolve) => signal.addEventListener('abort', resolve));
+        throw failure;
+      },
+      { retry: false },
+    );
     await settle();
     void leader.node.resign(followers[0].ip);
     await cluster.until(() => followers[0].node.isLeader());
@@ -381,10 +384,13 @@ describe('whileLeader()', () => {
   ])('reports no error if an aborted job throws %s', async (_, cause) => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
-    void leader.node.whileLeader(async ({ signal }) => {
-      await new Promise((resolve) => signal.addEventListener('abort', resolve));
-      throw cause(signal);
-    });
+    void leader.node.whileLeader(
+      async ({ signal }) => {
+        await new Promise((resolve) => signal.addEventListener('abort', resolve));
+        throw cause(signal);
+      },
+      { retry: false },
+    );
     await settle();
     void leader.node.resign();
     await cluster.advance(H);
@@ -395,10 +401,13 @@ describe('whileLeader()', () => {
   test('keeps working if the job throws a value that cannot be converted to a string', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
-    const ended = leader.node.whileLeader(async ({ signal }) => {
-      await new Promise((resolve) => signal.addEventListener('abort', resolve));
-      throw Object.create(null);
-    });
+    const ended = leader.node.whileLeader(
+      async ({ signal }) => {
+        await new Promise((resolve) => signal.addEventListener('abort', resolve));
+        throw Object.create(null);
+      },
+      { retry: false },
+    );
     await settle();
     void leader.node.resign();
     await cluster.advance(H);

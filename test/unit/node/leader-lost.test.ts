@@ -195,7 +195,9 @@ test('a leader that is removed from the cluster logs that reason', async () => {
 test('a leader whose job fails logs that reason', async () => {
   const logger = recordingLogger();
   const { cluster, leader } = await registryCluster({ logger });
-  leader.node.whileLeader(() => Promise.reject(new Error('mail server is down'))).catch(() => {});
+  leader.node
+    .whileLeader(() => Promise.reject(new Error('mail server is down')), { retry: false })
+    .catch(() => {});
   await cluster.advance(L);
   expect(logger.text).toContain('no longer the leader, because it resigned with a failed or hung job');
 });

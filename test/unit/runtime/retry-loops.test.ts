@@ -42,7 +42,10 @@ describe('a loop of failing calls lets the event loop run', () => {
   test('if a job without retry is registered again', async () => {
     await using node = new RaftNode({ ip: A }).on('warning', () => {}).on('error', () => {});
     await node.elect();
-    await expectToYield(() => node.whileLeader(() => Promise.reject({ code: 'DOWN' })), 'DOWN');
+    await expectToYield(
+      () => node.whileLeader(() => Promise.reject({ code: 'DOWN' }), { retry: false }),
+      'DOWN',
+    );
   });
 
   describe.each(KINDS)('on %s', (kind) => {

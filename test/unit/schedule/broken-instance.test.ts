@@ -33,7 +33,7 @@ describe.each(sweepOr<readonly Kind[]>(KINDS, ['replicas']))('when the leader of
       const check = async ({ signal }: { signal: AbortSignal }) => {
         for (;;) await Promise.all([use(), instance.work(10_000, signal)]);
       };
-      void instance.raft.whileLeader(check, { retry: true });
+      void instance.raft.whileLeader(check);
     }
     await service.runTo(230);
     expect(service.starts.map(({ instance }) => instance === broken)).toEqual([true, false, false, false]);

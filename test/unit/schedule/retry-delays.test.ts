@@ -59,7 +59,8 @@ test.each([
 
 test.each([
   ['a configured retry', { retryDelaysMs: [600_000] }, 2, [40, 40, 100]],
-  ['a default retry', {}, 2, [40, 40]],
+  ['a default retry', {}, 2, [40, 40, 100]],
+  ['a retry after the backoff', { maxAttempts: 3 }, 2, [40, 40]],
   ['a first attempt', { retryDelaysMs: [600_000] }, 1, [40]],
 ])(
   "with catchUp: 'none', %s that ends 20 s into the next period decides whether the next run is too late",
@@ -76,9 +77,9 @@ test.each([
   },
 );
 
-slowTest('a handover uses no attempt, and gets the default backoff', async () => {
+slowTest('a handover uses no attempt, and gets the backoff', async () => {
   const service = await elected('replicas');
-  service.add({ ...DAILY, retryDelaysMs: [20_000] }, (context) =>
+  service.add({ ...DAILY, retryDelaysMs: [20_000], runLeaseMs: 0 }, (context) =>
     context.attempt === 1 ? untilAborted(context) : fail(),
   );
   await service.runTo(12);
@@ -90,7 +91,7 @@ slowTest('a handover uses no attempt, and gets the default backoff', async () =>
 describe('a configured wait', () => {
   const LONG = { retryDelaysMs: [600_000], maxAttempts: 4 };
 
-  test('is never cut below the default backoff', async () => {
+  test('is never cut below the backoff', async () => {
     const { cluster } = singleNode(LONG, ({ scheduledAt }) => scheduledAt.getTime() === wallMs(10) && fail());
     await cluster.runTo(15);
     expect(cluster.status?.lastRun?.retryAtMs).toBe(wallMs(20));
@@ -119,7 +120,7 @@ describe('a configured wait', () => {
     expect([cluster.ticks(), cluster.faults()]).toEqual([ticks, []]);
   });
 
-  test('ends at once on a new leader if the default backoff passed before its election', async () => {
+  test('ends at once on a new leader if the backoff passed before its election', async () => {
     const run = storedRun(-5, { result: 'failed', retryAtMs: wallMs(595) });
     const record = new ScheduleRecord().edit({ run, requestedRunAtMs: wallMs(-5) });
     const { cluster } = singleNode(LONG, undefined, record);
@@ -135,8 +136,8 @@ describe('a configured wait', () => {
   });
 });
 
-test('without retryDelaysMs, runNow() for a run that waits for its retry is an extra run', async () => {
-  const { cluster } = singleNode(DAILY, () => cluster.attempts.length === 1 && fail());
+test('with only maxAttempts, runNow() for a run that waits for its retry is an extra run', async () => {
+  const { cluster } = singleNode({ ...DAILY, maxAttempts: 3 }, () => cluster.attempts.length === 1 && fail());
   await cluster.runTo(10.2);
   await cluster.finish(cluster.control.runNow({ scheduledAt: new Date(wallMs(10)) }));
   await cluster.runTo(15);

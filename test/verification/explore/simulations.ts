@@ -6,7 +6,7 @@ import { runChaos } from '../../support/replicas/chaos.js';
 import { Cancels } from '../../support/schedules/cancels.js';
 import { FaultyRun } from '../../support/schedules/faulty-run.js';
 import { LongRuns } from '../../support/schedules/long-runs.js';
-import { Operations } from '../../support/schedules/operations.js';
+import { DefaultOperations, Operations } from '../../support/schedules/operations.js';
 import { AimedOutages } from '../../support/schedules/outages.js';
 import { KINDS } from '../../support/schedules/service.js';
 import { RecurringFaults } from '../../support/virtual/recurring-faults.js';
@@ -23,12 +23,16 @@ serve({
   'jobs/groups': (seed) => checkJobs(groupCluster(3), seed),
   'faulty-run': (seed) => new FaultyRun(seed).check(),
   ...onEachKind('operations', Operations),
+  ...onEachKind('defaults', DefaultOperations),
   ...onEachKind('long-runs', LongRuns),
   ...onEachKind('cancels', Cancels),
   'recurring-faults': (seed) => new RecurringFaults(seed).check(),
 });
 
-function onEachKind(name: string, Story: typeof Operations | typeof LongRuns | typeof Cancels): Simulations {
+function onEachKind(
+  name: string,
+  Story: new (kind: Kind, seed: number) => Operations | LongRuns | Cancels,
+): Simulations {
   return Object.fromEntries(
     KINDS.flatMap((kind) => [
       [`${name}/${kind}`, (seed: number) => new Story(kind, seed).check()],

@@ -176,7 +176,7 @@ export class JobSimulation {
   #register(node: SimNode, job: Registration): void {
     const retry = job.index === 0 || this.#random.chance(0.5);
     node.raft
-      .whileLeader((context) => this.#execute(node, job, context, retry), { retry })
+      .whileLeader((context) => this.#execute(node, job, context, retry), retry ? {} : { retry })
       .catch(async () => {
         await this.#sleep(this.#delay(8 * L));
         if (node.jobs.includes(job)) this.#register(node, job);
