@@ -14,7 +14,7 @@ import { decodeState, isCanceled, isTime, isUnfinished, type Run, type State } f
  * retry or manual run is dropped. Later runs start as usual, so pause the schedule first.
  *
  * A job that ignores its signal keeps its run lease, and blocks the next run and `stop()`. A job that returns has
- * succeeded. Instances of older releases may ignore the cancel.
+ * succeeded.
  *
  * @param name the schedule's name, without a group prefix. In NestJS, it defaults to `Class.method`
  * @param scheduledAt the time of the run, which `metrics().schedules` shows
@@ -56,7 +56,7 @@ function withCancel(schedule: Registration, state: State, ms: number): State {
   const isRequested = state.requestedRunAtMs === ms;
   const rest = isRequested ? { ...state, requestedRunAtMs: undefined } : state;
   if (run?.scheduledAtMs === ms) {
-    // An older release may have planned a retry despite the cancel.
+    // A stored state can have a retry despite the cancel.
     if (isCanceled(state, run) && run.retryAtMs === null) return rest;
     if (isUnfinished(run))
       return withCanceledEntry(withRun({ ...rest, canceled: run.attemptId }, run, schedule.calendar));

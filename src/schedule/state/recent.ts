@@ -1,7 +1,7 @@
 // The history of a schedule: its recent attempts, which are kept in the `recent` field of its state.
 //
-// Nothing depends on the history. Older releases leave it untouched, a store may drop any entry to save space
-// (`history-budget.ts`), and a damaged entry is ignored.
+// Nothing depends on the history. A store may drop any entry to save space (`history-budget.ts`), and
+// a damaged entry is ignored.
 import { isIncomplete } from '../../wire/attempts.js';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
 import { rankAttempts } from './history-ranking.js';
@@ -17,7 +17,7 @@ export type HistoryMode = (typeof HISTORY_MODES)[number];
 
 /**
  * What only the instance that made an attempt knows about it. These fields must stay out of `Run`, because
- * older releases copy unknown fields of a run to endpoints that need no authentication.
+ * `metrics()` copies the fields of a run to endpoints that need no authentication.
  */
 export type AttemptNotes = Pick<ScheduleAttempt, 'instance' | 'wasAborted' | 'error'>;
 
@@ -78,7 +78,7 @@ export function withLateEntry(state: State, outcome: Run, notes: AttemptNotes): 
 
 /**
  * Replaces the state's attempt with `claim`, and forgets its cancel. First it notes in the history whether the
- * replaced attempt completed its run, because an older release may have stored that success.
+ * replaced attempt completed its run, because that success may have been stored without its entry.
  */
 export function withClaim(state: State, claim: Run): State {
   const { canceled: _, ...rest } = withEntries(state, withSuperseded(recentOf(state), state.run));

@@ -29,14 +29,13 @@ export interface State {
   readonly definitions: readonly Definition[];
   readonly run: Run | null;
   readonly lastSuccessAtMs: number | null;
-  // Releases without `controlSchedule` ignore the fields below, but preserve them when they write the state.
   readonly pausedAtMs?: number | undefined;
   readonly resumedAtMs?: number | undefined;
   /** The `scheduledAt` of a manual run that has yet to start. */
   readonly requestedRunAtMs?: number | undefined;
   /**
-   * The `attemptId` that was current when an operator canceled its run. The next claim removes it. An older
-   * release leaves it behind, so read it with `isCanceled`.
+   * The `attemptId` that was current when an operator canceled its run. The next claim removes it. A stored
+   * state can still name an earlier attempt, so read it with `isCanceled`.
    */
   readonly canceled?: string | undefined;
   readonly loss?: Loss | undefined;

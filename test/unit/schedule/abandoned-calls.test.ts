@@ -30,7 +30,7 @@ describe.each(KINDS)('on %s, a call that hangs with maxAbandoned', (kind) => {
   test('is abandoned at timeoutMs, and no sooner, after a handover has aborted it', async () => {
     const service = await elected(kind);
     const { leader } = service;
-    const options = { ...EVERY_MINUTE, timeoutMs: 8_000, maxAbandoned: 1 };
+    const options = { ...EVERY_MINUTE, timeoutMs: 8_000, maxAbandoned: 1, runLeaseMs: 0 };
     service.add(options, () => service.starts.length === 1 && hang());
     await service.runTo(41);
     await service.finish<unknown>(leader.raft.resign());

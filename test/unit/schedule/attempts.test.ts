@@ -59,7 +59,7 @@ describe.each(['the registry', 'a record'])('a schedule with its state in %s', (
     ['retries', 3, [10, 10, 20], []],
   ])('%s a run interrupted by a leader crash (maxAttempts: %d)', async (_, maxAttempts, ticks, errors) => {
     const { cluster, record } = setUp();
-    void cluster.add({ record, maxAttempts }, (_, { host }) => {
+    void cluster.add({ record, maxAttempts, runLeaseMs: 0 }, (_, { host }) => {
       if (cluster.attempts.length > 1) return;
       host.stall();
       return hang();
@@ -75,7 +75,7 @@ describe.each(['the registry', 'a record'])('a schedule with its state in %s', (
     async () => {
       const { cluster, record } = setUp();
       const outside = cluster.world.host();
-      void cluster.add({ record, cron: '25 * * * * *' }, (_, peer) => {
+      void cluster.add({ record, cron: '25 * * * * *', runLeaseMs: 0 }, (_, peer) => {
         peer.host.stall();
         outside.setTimer(() => peer.host.resume(), 4_000);
         return delay(peer, 1);
@@ -87,9 +87,9 @@ describe.each(['the registry', 'a record'])('a schedule with its state in %s', (
   );
 });
 
-test('a schedule retries a failing run with exponential backoff, and reports each failure', async () => {
+test('a schedule with maxAttempts retries a failing run with exponential backoff, and reports each failure', async () => {
   const cluster = new ScheduleCluster();
-  void cluster.add({}, fail);
+  void cluster.add({ maxAttempts: 3 }, fail);
   await cluster.runTo(20);
   expect(cluster.ticks()).toEqual([10, 10, 10, 20]);
   expect(cluster.attempts.map(({ attempt, at }) => `${attempt}@${at}`)).toEqual([
@@ -198,7 +198,7 @@ test('when a process pause outlasts the leader lease, the running job is aborted
     leader.host.stall();
     return hang();
   };
-  void cluster.add({ record, timeoutMs: 1 }, stall, [leader]);
+  void cluster.add({ record, timeoutMs: 1, runLeaseMs: 0 }, stall, [leader]);
   await cluster.runTo(2);
   leader.host.resume();
   await cluster.runTo(2.1);

@@ -8,8 +8,8 @@ import { slowTest } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
-/** Due once, at 10 seconds of virtual time. */
-const ONCE = { cron: '30 13 22 * * *' };
+/** Due once, at 10 seconds of virtual time. A handover interrupts it, because it has no run lease. */
+const ONCE = { cron: '30 13 22 * * *', runLeaseMs: 0 };
 
 const lasting =
   (ms: number): Job =>
@@ -68,7 +68,7 @@ describe('a job that fails on the leader', () => {
   slowTest('does not wait for an attempt that began after its third failure', async () => {
     const { service, stays } = await brokenFrom('replicas', 12);
     service.add({ ...ONCE, maxAttempts: 1 }, lasting(20_000));
-    service.add({ name: 'later', cron: '40 13 22 * * *', maxAttempts: 1 }, lasting(60_000));
+    service.add({ name: 'later', cron: '40 13 22 * * *', maxAttempts: 1, runLeaseMs: 0 }, lasting(60_000));
     expect([await stays(29.9), await stays(30.5)]).toEqual([true, false]);
   });
 
@@ -84,7 +84,7 @@ describe('a job that fails on the leader', () => {
     expect([await stays(11.9), await stays(12.1)]).toEqual([true, false]);
   });
 
-  test('hands over at once if it has no retry option', async () => {
+  test('hands over at once if it has retry: false', async () => {
     const { service, stays } = await brokenFrom('replicas', 12, { retry: false });
     service.add({ ...ONCE, maxAttempts: 1 }, lasting(60_000));
     expect([await stays(11.9), await stays(12.1)]).toEqual([true, false]);
@@ -117,7 +117,9 @@ describe('a job that fails on the leader', () => {
     addPoller(service, (instance) => instance === first && service.world.now >= 200_000, {
       intervalMs: 60_000,
     });
-    await service.add({ cron: '16 22 * * *', maxAttempts: 1 }, lasting(10 * 3_600_000)).runTo(570 + 3_590);
+    await service
+      .add({ cron: '16 22 * * *', maxAttempts: 1, runLeaseMs: 0 }, lasting(10 * 3_600_000))
+      .runTo(570 + 3_590);
     expect(first.raft.isLeader()).toBe(true);
     await service.runTo(570 + 3_630);
     expect(first.raft.isLeader()).toBe(false);

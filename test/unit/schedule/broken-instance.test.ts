@@ -13,7 +13,7 @@ describe.each(sweepOr<readonly Kind[]>(KINDS, ['replicas']))('when the leader of
     const service = await elected(kind);
     const { leader } = service;
     let isBroken = true;
-    service.add({}, () => isBroken && fail());
+    service.add({ maxAttempts: 3 }, () => isBroken && fail());
     const countAt = (seconds: number) => service.runTo(seconds).then(() => service.messages(CODE).length);
     expect([await countAt(32), await countAt(34), await countAt(69)]).toEqual([0, 1, 1]);
     expect(service.messages(CODE)[0]).toMatch(/^3 scheduled runs .*report".*whileLeader/);
@@ -80,7 +80,7 @@ test('failed attempts whose retry succeeds do not count', async () => {
 
 test('interrupted runs do not count', async () => {
   const service = await elected('replicas');
-  for (const name of ['a', 'b', 'c']) service.add({ name, maxAttempts: 1 }, untilAborted);
+  for (const name of ['a', 'b', 'c']) service.add({ name, maxAttempts: 1, runLeaseMs: 0 }, untilAborted);
   await service.runTo(11);
   await service.stop(service.leader);
   expect([service.messages('JOB_FAILED').length, service.messages(CODE)]).toEqual([3, []]);
@@ -89,7 +89,7 @@ test('interrupted runs do not count', async () => {
 describe.each(sweepOr<readonly Kind[]>(KINDS, ['replicas']))(
   'while the record of %s is unavailable,',
   (kind) => {
-    test.each([undefined, 8_000])(
+    test.each([0, 8_000])(
       "a retry's error is reported before stop() resolves (runLeaseMs: %s)",
       async (runLeaseMs) => {
         const service = await elected(kind, { usesRecord: true });

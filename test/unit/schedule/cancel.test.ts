@@ -26,7 +26,7 @@ const ENDED = `will not retry the run for ${iso(10)}, because it was canceled; a
 async function duringRun(kind: Kind, first: Job, options: Partial<ScheduleOptions> = {}) {
   const record = new ScheduleRecord();
   const job = vi.fn<Job>().mockImplementationOnce(first);
-  const usesRecord = kind !== 'nodes' || 'runLeaseMs' in options;
+  const usesRecord = kind !== 'nodes' || Boolean(options.runLeaseMs);
   const service = (await elected(kind, { record, usesRecord })).add(options, job);
   await service.runTo(10.5);
   const [follower] = service.followers;
@@ -125,7 +125,7 @@ describe.each(kindsOr('nodes'))('on %s, a cancel from a follower', (kind) => {
   });
 
   test('without a run lease, shows "canceled" after a change of leader, while the job runs on', async () => {
-    const { service, follower, holder, cancel } = await duringRun(kind, hang);
+    const { service, follower, holder, cancel } = await duringRun(kind, hang, { runLeaseMs: 0 });
     await cancel();
     await service.finish<unknown>(holder.raft.resign());
     await service.runTo(18);
@@ -288,7 +288,7 @@ test('an instance that reads the cancel of its claim does not call the job', asy
   expect(cluster.warned('SCHEDULE_INTERRUPTED')).toEqual([expect.stringContaining(`${ENDED} did not start`)]);
 });
 
-describe('after an older release has planned a retry', () => {
+describe('if the stored state has a retry despite a cancel', () => {
   const run = storedRun(0, { result: 'failed', retryAtMs: wallMs(3) });
 
   test.each([

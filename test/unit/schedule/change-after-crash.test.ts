@@ -55,7 +55,7 @@ describe('a leader that finds a crashed attempt under another expression', () =>
   function afterCrash(definitions: ScheduleRecord['state']['definitions'], options = {}) {
     const run = storedRun(-40, { result: 'running', attempt: 3, handovers: 1, finishedAtMs: null });
     const record = new ScheduleRecord().edit({ definitions, cursorMs: wallMs(-40), run });
-    const { cluster } = singleNode(options, undefined, record);
+    const { cluster } = singleNode({ ...options, runLeaseMs: 0 }, undefined, record);
     return { cluster, record };
   }
 

@@ -36,7 +36,11 @@ describe.each(kindsOr('groups'))('on %s,', (kind) => {
   test('the third interruption of a run names stop({ crashed: true })', async () => {
     const service = await elected(kind);
     const add = (instances = service.instances) =>
-      service.add(EVERY_MINUTE, ({ signal }, instance) => instance.work(100 * L, signal), instances);
+      service.add(
+        { ...EVERY_MINUTE, runLeaseMs: 0 },
+        ({ signal }, instance) => instance.work(100 * L, signal),
+        instances,
+      );
     add();
     for (let stops = 0; stops < 4; stops++) {
       await service.world.until(() => service.starts.length > stops, 60 * L);

@@ -51,7 +51,7 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
 
     test('restarts a permanently failed run from attempt 1', async () => {
       const { service, control } = await running(
-        { cron: '30 * * * * *' },
+        { cron: '30 * * * * *', maxAttempts: 3 },
         () => service.starts.length <= 4 && fail(),
       );
       await service.runTo(20);
@@ -64,7 +64,9 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
     });
 
     test('queues one manual run behind the current run, and the request survives a failover', async () => {
-      const { service, control } = await running({ maxAttempts: 1 }, (_, instance) => instance.work(4_000));
+      const { service, control } = await running({ maxAttempts: 1, runLeaseMs: 0 }, (_, instance) =>
+        instance.work(4_000),
+      );
       await service.runTo(10.5);
       await service.finish(control.runNow());
       await expect(service.finish(control.runNow())).rejects.toMatchObject({ code: 'BUSY' });
@@ -164,7 +166,7 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
     test('uses its new cron expression, and waits for the previous job to end', async () => {
       const aborter = new AbortController();
       const step = gate();
-      const { service } = await running({ signal: aborter.signal }, () => step.shut);
+      const { service } = await running({ signal: aborter.signal, runLeaseMs: 0 }, () => step.shut);
       const { control } = service.leader;
       await service.runTo(10.5);
       aborter.abort();
@@ -182,7 +184,7 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
 
     test('retries the run that the abort interrupted', async () => {
       const aborter = new AbortController();
-      const { service } = await running({ signal: aborter.signal }, ({ signal }, instance) =>
+      const { service } = await running({ signal: aborter.signal, runLeaseMs: 0 }, ({ signal }, instance) =>
         instance.work(5_000, signal),
       );
       await service.runTo(10.5);

@@ -5,7 +5,7 @@ import { elected } from '../../support/schedules/service.js';
 
 test.each(kindsOr('replicas'))('on %s, a handover does not advance retryDelaysMs', async (kind) => {
   const service = await elected(kind);
-  service.add({ cron: '30 * * * * *', retryDelaysMs: [3_000, 8_000] }, (context) =>
+  service.add({ cron: '30 * * * * *', retryDelaysMs: [3_000, 8_000], runLeaseMs: 0 }, (context) =>
     context.attempt === 1 ? untilAborted(context) : fail(),
   );
   await service.runTo(11);

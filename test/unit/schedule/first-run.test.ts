@@ -110,7 +110,7 @@ describe.each(KINDS)("firstRun: 'at-startup' on %s", (kind) => {
   });
 
   test('retries a failing run like any other, and then gives up', async () => {
-    const service = (await elected(kind)).add(NIGHTLY, fail);
+    const service = (await elected(kind)).add({ ...NIGHTLY, maxAttempts: 3 }, fail);
     await service.runTo(30);
     expect(service.starts.map(({ attempt }) => attempt)).toEqual([1, 2, 3]);
     expect(new Set(service.ticks).size).toBe(1);

@@ -40,7 +40,7 @@ describe.each(SETUPS)('on $kind with usesRecord: $usesRecord, a former leader', 
   async function withoutReplies(options: Partial<ScheduleOptions> = {}, job = (): unknown => undefined) {
     const service = await elected(kind, { usesRecord });
     const former = service.leader;
-    void former.add({ ...EVERY_MINUTE, ...options }, () => former.work(500).then(job));
+    void former.add({ ...EVERY_MINUTE, runLeaseMs: 0, ...options }, () => former.work(500).then(job));
     await service.runTo(40.49);
     let heal = service.dropRepliesTo(former);
     await service.runTo(60);
@@ -86,7 +86,7 @@ describe.each(SETUPS)('on $kind with usesRecord: $usesRecord, a former leader', 
     const { service, former, heal } = await withoutReplies({ signal: reload.signal });
     if (reloads) {
       reload.abort();
-      void former.add(EVERY_MINUTE, () => former.work(500));
+      void former.add({ ...EVERY_MINUTE, runLeaseMs: 0 }, () => former.work(500));
     }
     await service.runTo(75);
     heal();
@@ -118,7 +118,7 @@ describe.each(KINDS)('on %s, if the record only reads, a former leader', (kind) 
   test('reports the same result again if it is re-elected, and then gives up again', async () => {
     const service = await elected(kind, { usesRecord: true });
     const former = service.leader;
-    void former.add(EVERY_MINUTE, () => former.work(500));
+    void former.add({ ...EVERY_MINUTE, runLeaseMs: 0 }, () => former.work(500));
     await service.runTo(40.4);
     vi.spyOn(service.record, 'swap').mockImplementation(fail);
     await service.runTo(41);
@@ -134,7 +134,7 @@ describe.each(KINDS)('on %s, if the record only reads, a former leader', (kind) 
   async function unableToGiveBack() {
     const service = await elected(kind, { usesRecord: true });
     const former = service.leader;
-    const done = former.add(EVERY_MINUTE);
+    const done = former.add({ ...EVERY_MINUTE, runLeaseMs: 0 });
     await service.runTo(39);
     const sent = vi.spyOn(former.record as SharedRecord, 'swap');
     await service.world.until(() => sent.mock.calls.length > 0, 2 * L);

@@ -175,7 +175,7 @@ describe('with a record that holds only 1,000 bytes,', () => {
     const { cluster, swap, record } = limited(new Error('no'), 1_000);
     await cluster.runTo(61);
     expect(swap.mock.settledResults.filter(({ type }) => type === 'rejected')).toEqual([]);
-    expect(cluster.history).toHaveLength(3);
+    expect(cluster.history).toHaveLength(2);
     expect(record.value?.length).toBeGreaterThan(800);
   });
 

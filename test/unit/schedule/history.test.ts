@@ -30,10 +30,10 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
     const service = await elected(kind);
     const { leader: first } = service;
     const job: Job = (_, instance) => instance.work(200).then(() => instance === first && fail());
-    await service.add(EVERY_MINUTE, job).runTo(50);
+    await service.add({ ...EVERY_MINUTE, maxAttempts: 3 }, job).runTo(50);
     await service.stop(first);
     const replacement = service.launch(first.ip);
-    void replacement.add(EVERY_MINUTE, job);
+    void replacement.add({ ...EVERY_MINUTE, maxAttempts: 3 }, job);
     await service.runTo(55);
     expect(replacement.attempts).toEqual(
       service.starts.map(({ attempt, at }) => ({
@@ -58,7 +58,10 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
 
   slowTest('the history names an instance that was killed during its attempt', async () => {
     const service = await elected(kind);
-    const { leader } = service.add(EVERY_MINUTE, ({ attempt }) => attempt === 1 && hang());
+    const { leader } = service.add(
+      { ...EVERY_MINUTE, runLeaseMs: 0 },
+      ({ attempt }) => attempt === 1 && hang(),
+    );
     await service.runTo(42);
     expect(service.followers[0].attempts).toMatchObject([{ result: 'running', instance: leader.ip }]);
     service.kill(leader);
@@ -73,7 +76,9 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
     'a run that returns after its signal was aborted is not repeated, but is warned about and marked',
     async () => {
       const service = await elected(kind);
-      service.add(EVERY_MINUTE, ({ signal }, instance) => instance.work(9_000, signal).catch(() => {}));
+      service.add({ ...EVERY_MINUTE, runLeaseMs: 0 }, ({ signal }, instance) =>
+        instance.work(9_000, signal).catch(() => {}),
+      );
       await service.runTo(42);
       await service.stop(service.leader);
       await service.runTo(60);

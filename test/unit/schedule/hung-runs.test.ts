@@ -34,7 +34,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
         const { leader } = service;
         const cancel = new AbortController();
         service.add(
-          { ...EVERY_MINUTE, signal: cancel.signal },
+          { ...EVERY_MINUTE, signal: cancel.signal, runLeaseMs: 0 },
           (_, instance) => instance === leader && hang(),
         );
         await service.runTo(41);
@@ -61,11 +61,11 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
     test('is reported by a follower if the next leader has not registered the schedule', async () => {
       const service = await elected(kind);
       const { leader } = service;
-      void leader.add(EVERY_MINUTE, hang);
+      void leader.add({ ...EVERY_MINUTE, runLeaseMs: 0 }, hang);
       await service.runTo(41);
       service.kill(leader);
       await service.runTo(45);
-      void service.followers[0].add(EVERY_MINUTE);
+      void service.followers[0].add({ ...EVERY_MINUTE, runLeaseMs: 0 });
       await service.runTo(60);
       expect(service.messages('SCHEDULE_OVERDUE')).toEqual([expect.stringContaining(iso(40))]);
     });

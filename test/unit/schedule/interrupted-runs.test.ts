@@ -11,7 +11,7 @@ const ADVICE = 'The job may have done its work, so check that before you repeat 
 describe.each(KINDS)('on %s, if a run has no recorded result,', (kind) => {
   async function afterCrash(options: object) {
     const service = await elected(kind);
-    await service.add({ ...EVERY_MINUTE, ...options }, hang).runTo(41);
+    await service.add({ ...EVERY_MINUTE, runLeaseMs: 0, ...options }, hang).runTo(41);
     service.kill(service.leader);
     await service.runTo(50);
     return service;

@@ -12,15 +12,15 @@ describe.each(kindsOr('replicas'))(
       const service = await elected(kind);
       const calls: { returns(value: unknown): void; throws(error: Error): void }[] = [];
       service.add(
-        { ...EVERY_MINUTE, history },
+        { ...EVERY_MINUTE, history, runLeaseMs: 0 },
         () => new Promise((returns, throws) => calls.push({ returns, throws })),
       );
       await service.finish(service.leader.control.runNow());
       await service.runTo(6);
       await service.finish<unknown>(service.leader.raft.resign());
       await service.runTo(10);
-      expect(service.messages('SLOW_JOB')).toEqual([expect.stringContaining('set runLeaseMs')]);
-      expect(service.messages('JOB_NOT_RUNNING')).toEqual([expect.stringContaining('set runLeaseMs')]);
+      expect(service.messages('SLOW_JOB')).toEqual([expect.stringContaining('use a run lease')]);
+      expect(service.messages('JOB_NOT_RUNNING')).toEqual([expect.stringContaining('use a run lease')]);
       service.problems.length = 0;
       /** By default, the next step comes before any instance polls the record. */
       const end = async (attempt: number, how: 'returns' | 'throws', waitMs = 50) => {

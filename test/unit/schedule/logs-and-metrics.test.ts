@@ -43,7 +43,7 @@ describe.each(kindsOr('groups'))('for schedules on %s,', (kind) => {
   test('attempts are counted where they ran, and every instance knows the last duration', async () => {
     const service = await elected(kind);
     const { leader, followers } = service;
-    service.add({ timeoutMs: 3_000, maxAttempts: 9 }, ({ attempt, signal }, instance) =>
+    service.add({ timeoutMs: 3_000, maxAttempts: 9, runLeaseMs: 0 }, ({ attempt, signal }, instance) =>
       instance.work(attempt === 2 ? 9_000 : 2_000, signal).then(() => attempt === 1 && fail()),
     );
     await service.runTo(22);

@@ -13,7 +13,10 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
   describe('a run that fails', () => {
     test('stays in the health report of every node until a later run succeeds', async () => {
       const service = await elected(kind);
-      service.add(EVERY_MINUTE, ({ scheduledAt }) => scheduledAt.getTime() === START + 40_000 && fail());
+      service.add(
+        { ...EVERY_MINUTE, maxAttempts: 3 },
+        ({ scheduledAt }) => scheduledAt.getTime() === START + 40_000 && fail(),
+      );
       await service.runTo(42);
       expect(service.leader.faults).toMatchObject(fault('retrying', `will retry the run for ${iso(40)}`));
       await service.runTo(50);

@@ -17,7 +17,7 @@ describe('when the leader has not registered a schedule, a follower', () => {
     const { leader, followers } = await cluster.elect();
     const record = new ScheduleRecord();
     await cluster.runTo(1);
-    void cluster.add({ record }, undefined, [followers[0]]);
+    void cluster.add({ record, runLeaseMs: 0 }, undefined, [followers[0]]);
     return { cluster, record, leader, follower: followers[0], other: followers[1] };
   }
 

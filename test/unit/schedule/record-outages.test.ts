@@ -82,7 +82,7 @@ describe('a node that shuts down', () => {
    */
   async function inRun() {
     const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
-    const fixture = singleNode({}, (context) => untilAborted(context).catch(() => {}), record);
+    const fixture = singleNode({ runLeaseMs: 0 }, (context) => untilAborted(context).catch(() => {}), record);
     await fixture.cluster.runTo(0.5);
     return fixture;
   }
@@ -97,7 +97,7 @@ describe('a node that shuts down', () => {
   test('stores the result of a job that ends long after stop(), even if the first write fails', async () => {
     const job = gate();
     const { cluster, record, done } = singleNode(
-      {},
+      { runLeaseMs: 0 },
       () => job.shut,
       new ScheduleRecord().edit({ cursorMs: wallMs(-10) }),
     );
@@ -153,7 +153,7 @@ test('a node that failed to store the result of a run tries again after being re
   const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
   const { leader, followers } = await cluster.elect();
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
-  void cluster.add({ record }, (context) => untilAborted(context).catch(() => {}), [leader]);
+  void cluster.add({ record, runLeaseMs: 0 }, (context) => untilAborted(context).catch(() => {}), [leader]);
   await cluster.runTo(1);
   const swap = vi.spyOn(record, 'swap').mockImplementation(fail);
   await cluster.finish(leader.node.resign());
@@ -166,7 +166,7 @@ test('a node that failed to store the result of a run tries again after being re
 });
 
 test('a failed retry is reported once, without waiting for the end of an outage', async () => {
-  const { cluster, record } = singleNode({}, ({ attempt }) => {
+  const { cluster, record } = singleNode({ maxAttempts: 3 }, ({ attempt }) => {
     if (attempt === 2) vi.spyOn(record, 'swap').mockRejectedValue(new Error('ECONNREFUSED'));
     return attempt < 3 && fail();
   });

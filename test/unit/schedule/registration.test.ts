@@ -37,10 +37,13 @@ describe('when a schedule is aborted,', () => {
   test('a new schedule can reuse the name, but starts no run until the old job has ended', async () => {
     const aborter = new AbortController();
     const oldJob = gate();
-    const { cluster, record, done } = singleNode({ signal: aborter.signal }, () => oldJob.shut);
+    const { cluster, record, done } = singleNode(
+      { signal: aborter.signal, runLeaseMs: 0 },
+      () => oldJob.shut,
+    );
     await cluster.runTo(10.5);
     aborter.abort();
-    void cluster.add({ record, cron: '*/4 * * * * *' });
+    void cluster.add({ record, cron: '*/4 * * * * *', runLeaseMs: 0 });
     await cluster.runTo(13);
     expect([cluster.ticks(), await outcome(done)]).toEqual([[10], 'pending']);
     expect(cluster.faults()).toMatchObject([{ state: 'hung' }]);

@@ -74,11 +74,11 @@ test('a reloaded schedule ends with stop(), even if the record does not respond'
   const service = await elected('replicas');
   const { leader } = service;
   const first = new AbortController();
-  void leader.add({ signal: first.signal }, hang);
+  void leader.add({ signal: first.signal, runLeaseMs: 0 }, hang);
   await service.runTo(11);
   first.abort();
   const onEnd = vi.fn();
-  void leader.add().then(onEnd);
+  void leader.add({ runLeaseMs: 0 }).then(onEnd);
   await service.runTo(24);
   leader.replyMs = () => 60_000;
   await service.runTo(27); // The next run has just become overdue.

@@ -16,18 +16,21 @@ import { slowTest, sweep } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
+/** Only a run without a run lease is interrupted by a deploy. */
+const NO_LEASE = { ...EVERY_MINUTE, runLeaseMs: 0 };
+
 describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
   describe('during a rolling deploy,', () => {
     /** Replaces the leader `count` times, four seconds apart, while a ten-second run is in progress. */
     async function deploy(count: number, options = {}, obeysSignal = true, serviceOptions = {}) {
       const service = await elected(kind, serviceOptions);
       const job: Job = ({ signal }, instance) => instance.work(10_000, obeysSignal ? signal : undefined);
-      service.add({ ...EVERY_MINUTE, ...options }, job);
+      service.add({ ...NO_LEASE, ...options }, job);
       await service.runTo(41);
       for (let step = 0; step < count; step++) {
         const { leader } = service;
         await service.stop(leader);
-        void service.launch(leader.ip).add({ ...EVERY_MINUTE, ...options }, job);
+        void service.launch(leader.ip).add({ ...NO_LEASE, ...options }, job);
         await service.runTo(45 + 4 * step);
       }
       await service.world.advance(12_000);
@@ -62,7 +65,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
 
     slowTest('losing the leader lease counts as a failed attempt', async () => {
       const service = await elected(kind);
-      service.add(EVERY_MINUTE, ({ signal }, instance) => instance.work(30_000, signal));
+      service.add(NO_LEASE, ({ signal }, instance) => instance.work(30_000, signal));
       await service.runTo(41);
       const { leader } = service;
       leader.clock.stall();
@@ -92,12 +95,12 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
 
     slowTest('a crash counts as a failed attempt', async () => {
       const service = await elected(kind);
-      service.add(EVERY_MINUTE, hang);
+      service.add(NO_LEASE, hang);
       for (const seconds of [41, 49, 57]) {
         await service.runTo(seconds);
         const { leader } = service;
         service.kill(leader);
-        void service.launch(leader.ip).add(EVERY_MINUTE, hang);
+        void service.launch(leader.ip).add(NO_LEASE, hang);
       }
       await service.runTo(70);
       expect([service.ticks, service.messages('JOB_FAILED').length]).toEqual([[40, 40, 40], 1]);
@@ -108,11 +111,11 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
 describe('for schedules on a single node,', () => {
   /** Restarts the node during a run that never finishes, at each of the given times. */
   async function restartAt(times: readonly number[], options = {}): Promise<ScheduleCluster> {
-    const { cluster, record } = singleNode(options, untilAborted);
+    const { cluster, record } = singleNode({ runLeaseMs: 0, ...options }, untilAborted);
     for (const seconds of times) {
       await cluster.runTo(seconds);
       await cluster.restart(0);
-      void cluster.add({ record, ...options }, untilAborted);
+      void cluster.add({ record, runLeaseMs: 0, ...options }, untilAborted);
     }
     await cluster.advance(1_500);
     return cluster;
@@ -136,7 +139,7 @@ describe('for schedules on a single node,', () => {
 
   test('aborting the schedule during a run counts as a handover, not as a failed attempt', async () => {
     const aborter = new AbortController();
-    const { cluster, record, done } = singleNode({ signal: aborter.signal }, untilAborted);
+    const { cluster, record, done } = singleNode({ signal: aborter.signal, runLeaseMs: 0 }, untilAborted);
     await cluster.runTo(11);
     aborter.abort();
     await cluster.finish(done);
@@ -153,7 +156,11 @@ describe('for schedules on a single node,', () => {
     ],
   ])('a new leader %s', async (_, due, ticks, errors) => {
     const run = storedRun(due, { result: 'running', term: null, attempt: 3, handovers: 3 });
-    const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(due), run }));
+    const { cluster } = singleNode(
+      { runLeaseMs: 0 },
+      undefined,
+      new ScheduleRecord().edit({ cursorMs: wallMs(due), run }),
+    );
     await cluster.runTo(2);
     expect(cluster.ticks()).toEqual(ticks);
     expect(cluster.errorMessages).toEqual(errors.map((error) => expect.stringMatching(error)));

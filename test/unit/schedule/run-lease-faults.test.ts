@@ -130,7 +130,7 @@ describe('after another instance has completed a leased run and a later run, del
     const holder = service.leader;
     const options = { ...EVERY_MINUTE, runLeaseMs: 30_000, ...holderOptions };
     service.add(options, () => service.starts.length === 1 && holder.work(10_000).then(fail), [holder]);
-    service.add(EVERY_MINUTE, undefined, service.followers);
+    service.add({ ...EVERY_MINUTE, runLeaseMs: 0 }, undefined, service.followers);
     await service.finish(holder.control.runNow());
     await service.runTo(6);
     await service.finish<unknown>(holder.raft.resign());

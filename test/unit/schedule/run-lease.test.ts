@@ -186,8 +186,10 @@ describe.each(sweepOr<readonly Kind[]>(['replicas', 'groups'], ['replicas']))(
     );
 
     test('a crash uses up an attempt, unlike a deploy', async () => {
-      const { service, holder, stop } = await running(kind, (context, instance) =>
-        context.attempt === 1 ? instance.work(15_000, context.signal) : fail(),
+      const { service, holder, stop } = await running(
+        kind,
+        (context, instance) => (context.attempt === 1 ? instance.work(15_000, context.signal) : fail()),
+        { retryDelaysMs: [1_000, 2_000] },
       );
       await stop({ crashed: true });
       service.kill(holder);
@@ -382,12 +384,12 @@ test.each([
 test.each([
   ['retries the run aborts the holder', 2, true],
   ['gives up on the run lets the holder complete it', 1, false],
-])('a leader without the option that %s', async (_, maxAttempts, isAborted) => {
+])('a leader with runLeaseMs: 0 that %s', async (_, maxAttempts, isAborted) => {
   const service = await elected('replicas');
   const holder = service.leader;
   service
     .add({ ...LEASED, maxAttempts }, longJob, [holder])
-    .add({ ...EVERY_MINUTE, maxAttempts }, undefined, service.followers);
+    .add({ ...EVERY_MINUTE, maxAttempts, runLeaseMs: 0 }, undefined, service.followers);
   await service.finish(holder.control.runNow());
   await service.runTo(6);
   await service.stop(holder);

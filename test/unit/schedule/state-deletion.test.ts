@@ -49,7 +49,7 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
     slowTest('a failed run is not retried if its schedule was aborted during the run', async () => {
       const service = await elected(kind);
       const cancel = new AbortController();
-      service.add({ ...EVERY_MINUTE, signal: cancel.signal }, (_, instance) =>
+      service.add({ ...EVERY_MINUTE, signal: cancel.signal, runLeaseMs: 0 }, (_, instance) =>
         instance.work(3_000).then(fail),
       );
       await service.runTo(41);
@@ -65,10 +65,11 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
       async (end) => {
         const service = await elected(kind);
         const job: Job = ({ signal }, instance) => instance.work(12_000, signal);
-        service.add(EVERY_MINUTE, job);
+        service.add({ ...EVERY_MINUTE, runLeaseMs: 0 }, job);
         await service.runTo(41);
         await service.eraseState();
-        for (const follower of service.followers) await replace(service, follower, EVERY_MINUTE, job);
+        for (const follower of service.followers)
+          await replace(service, follower, { ...EVERY_MINUTE, runLeaseMs: 0 }, job);
         await service[end](service.leader);
         await service.runTo(70);
         expect(service.ticks).toEqual([40, 40]);
@@ -122,7 +123,11 @@ describe('when the schedule state was deleted before the election, the new leade
     ],
     ['does not repeat a run that a node with a fast clock has started', { cursorMs: wallMs(10) }, 7, null],
   ])('%s', async (_, state, seconds, runs) => {
-    const { cluster, record } = singleNode({ catchUp: 9 }, undefined, new ScheduleRecord().edit(state));
+    const { cluster, record } = singleNode(
+      { catchUp: 9, runLeaseMs: 0 },
+      undefined,
+      new ScheduleRecord().edit(state),
+    );
     await cluster.advance(seconds * 1_000 - 500);
     record.value = null;
     await cluster.advance(600);
@@ -222,7 +227,9 @@ describe('the leader of a single-node cluster', () => {
     ['reports no error for a successful run', () => {}, []],
   ])('%s if the schedule is aborted and its state is deleted during the run', async (_, end, errors) => {
     const aborter = new AbortController();
-    const { cluster, done } = singleNode({ signal: aborter.signal }, (_, peer) => delay(peer, 900).then(end));
+    const { cluster, done } = singleNode({ signal: aborter.signal, runLeaseMs: 0 }, (_, peer) =>
+      delay(peer, 900).then(end),
+    );
     await cluster.runTo(10.5);
     aborter.abort();
     await cluster.finish(cluster.control.deleteState());
@@ -236,7 +243,7 @@ test('a backup that is restored during a failing retry is not mistaken for anoth
   const record = new ScheduleRecord().edit({ run: storedRun(0) });
   const backup = record.value;
   const { cluster, done } = singleNode(
-    { signal: aborter.signal },
+    { signal: aborter.signal, runLeaseMs: 0 },
     ({ attempt }, peer) => (attempt === 1 ? fail() : delay(peer, 900).then(fail)),
     record,
   );
@@ -338,7 +345,7 @@ describe('when deleteState() drops the retry of a manual run,', () => {
 
   test('a new leader does not report the completed runs since its time', async () => {
     const run = storedRun(-35, { result: 'running', isManual: true });
-    const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit({ run }));
+    const { cluster, record } = singleNode({ runLeaseMs: 0 }, undefined, new ScheduleRecord().edit({ run }));
     await cluster.advance(24_500);
     record.value = null;
     await cluster.advance(600);

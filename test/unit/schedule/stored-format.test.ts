@@ -1,4 +1,4 @@
-// These samples are the state as release 0.3.0 stores it. Every later release must be able to resume from
+// These samples are the state in its earliest format. Every release must be able to resume from
 // them, so add samples but never edit them.
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
@@ -30,7 +30,7 @@ test.each([
     if (record) record.value = FORMAT_1.record(FORMAT_1.state(run));
     else await cluster.finish(node.publish(FORMAT_1.key, JSON.parse(FORMAT_1.state(run))));
     const lastSuccesses: unknown[] = [];
-    void cluster.add({ record, timeZone: 'Europe/Berlin', catchUp: 9 }, () =>
+    void cluster.add({ record, timeZone: 'Europe/Berlin', catchUp: 9, runLeaseMs: 0 }, () =>
       lastSuccesses.push(node.metrics().schedules?.[0]?.lastSuccessAtMs),
     );
     await cluster.runTo(5);

@@ -3,7 +3,7 @@ import type { ScheduleOptions } from 'raftbeat/schedule';
 import { expect, test, vi } from 'vitest';
 import type { State } from '../../../src/schedule/state/state.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
-import { fail, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { fail, hang, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, type Job } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
@@ -121,14 +121,22 @@ test('a run that an outage made late is skipped, although its leader then retrie
   expect(service.ticks).toEqual([1, 1, 20]);
 });
 
-test('an ordinary retry leaves a late run due, so that it still ends the excuse for handovers', async () => {
+test('a retry after the backoff leaves a late run due', async () => {
+  const stored = new ScheduleRecord().edit({ run: storedRun(0, failedAt(1)) });
+  const { cluster, record } = singleNode({ catchUp: 'none', maxAttempts: 3 }, hang, stored);
+  await cluster.advance(16_000);
+  await cluster.start();
+  await cluster.advance(2_000);
+  expect(record.state).toMatchObject({ cursorMs: wallMs(0), run: { attempt: 2, result: 'running' } });
+});
+
+test('a late run ends the excuse for handovers before a delayed retry can skip it', async () => {
   const stored = new ScheduleRecord().edit({
-    run: storedRun(0, { ...failedAt(1), attempt: 2, handovers: 2 }),
+    run: storedRun(0, { ...failedAt(1), attempt: 3, handovers: 2 }),
   });
-  const job = vi.fn(fail);
-  const { cluster } = singleNode({ catchUp: 'none' }, job, stored);
+  const { cluster } = singleNode({ catchUp: 'none' }, fail, stored);
   await cluster.advance(16_000);
   await cluster.start();
   await cluster.advance(3_500);
-  expect(job).toHaveBeenCalledOnce();
+  expect([cluster.ticks(), cluster.errorMessages]).toEqual([[], [expect.stringContaining('gave up')]]);
 });
