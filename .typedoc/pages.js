@@ -5,7 +5,6 @@ import { Application, Converter, IndexEvent } from 'typedoc';
 
 const README = fileURLToPath(new URL('../README.md', import.meta.url));
 const CHANGELOG = fileURLToPath(new URL('../CHANGELOG.md', import.meta.url));
-const FROM_0 = fileURLToPath(new URL('../src/docs/upgrading-from-0.md', import.meta.url));
 /**
  * A search boost for the guides. Without it, TypeDoc ranks API members with similar names, such as
  * `heartbeatMs`, far above the guides.
@@ -26,7 +25,7 @@ export function load(app) {
     page.name = name;
     page.frontmatter.category = group;
     // Notes on past releases should not outrank the guides.
-    if (path !== CHANGELOG && path !== FROM_0) page.relevanceBoost = PAGE_BOOST;
+    if (path !== CHANGELOG) page.relevanceBoost = PAGE_BOOST;
   });
   // A page with a section on a topic should rank above pages that only mention it.
   app.renderer.on(IndexEvent.PREPARE_INDEX, ({ searchResults, searchFields, searchFieldWeights }) => {
@@ -39,7 +38,7 @@ export function load(app) {
   });
 }
 
-/** The README itself comes first, and the pages about earlier releases last. */
+/** The README itself comes first, and the changelog last. */
 function readPages() {
   const [, table] = readFileSync(README, 'utf8').split('\n## Documentation\n');
   const pages = [...table.matchAll(/^\| (.+) \| (.+) \|$/gm)].flatMap(([, group, links]) =>
@@ -53,7 +52,6 @@ function readPages() {
     { ...pages[0], name: 'Introduction', path: README },
     ...pages,
     { name: 'Changelog', group: 'Reference', path: CHANGELOG },
-    { name: 'Upgrading from 0.x', group: 'Reference', path: FROM_0 },
   ];
 }
 

@@ -18,9 +18,8 @@ class SectionRouter extends KindRouter {
     const pages = super.buildPages(project);
     for (const page of project.documents) {
       const path = project.files.getReflectionPath(page);
-      // The changelog and the upgrade steps repeat the same headings for each release.
-      if (path.endsWith('.md') && !/(CHANGELOG|upgrading-from-0)\.md$/.test(path))
-        this.#addSections(page, path);
+      // The changelog repeats the same headings for each release.
+      if (path.endsWith('.md') && !path.endsWith('CHANGELOG.md')) this.#addSections(page, path);
     }
     return pages;
   }

@@ -198,7 +198,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     folders: ['integration/disks'],
   },
   upgrades: {
-    about: 'API, storage and wire compatibility with released versions',
+    about: 'the API snapshot, stored formats, and upgrades from the previous release',
     minutes: 1,
     folders: ['compat/upgrades'],
   },

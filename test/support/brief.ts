@@ -12,9 +12,6 @@ export const FULL_ONLY: readonly string[] = [
   'test/integration/records/run-lease.test.ts',
   // It runs the same suite on three other brokers.
   'test/integration/brokers/pubsub/rabbitmq.test.ts',
-  // It tests upgrades from the last release.
-  'test/compat/upgrades/stranded.test.ts',
-  'test/integration/replicas/state-upgrade.test.ts',
 ];
 
 /** Returns `count`, or a fifth of it in a brief run. */

@@ -1,5 +1,4 @@
-// Copies a packed release into this folder, with only its manifest, ES modules and type declarations. The
-// upgrade tests use nothing else.
+// Copies a packed release into this folder, with only its manifest, ES modules and type declarations.
 //
 //   npx tsx test/compat/upgrades/add-release.ts raftbeat-VERSION.tgz
 import { execFileSync } from 'node:child_process';

@@ -9,13 +9,11 @@ import * as nacos from 'raftbeat/nacos';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { DataChanges } from '../../../src/core/registry/datum.js';
 import { encodeLine, LineReader } from '../../../src/stores/file/lines.js';
-import { Previous, RELEASED } from '../../support/previous-release.js';
+import { Previous } from '../../support/previous-release.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
-const previous = RELEASED.map((version) => new Previous(version));
-afterAll(() => {
-  for (const version of previous) version[Symbol.dispose]();
-});
+const previous = new Previous();
+afterAll(() => previous[Symbol.dispose]());
 
 /** The stores of one version. */
 type Stores = Pick<typeof file, 'FileStore' | 'FileGroupStore'> &
@@ -23,13 +21,11 @@ type Stores = Pick<typeof file, 'FileStore' | 'FileGroupStore'> &
   Pick<typeof nacos, 'NacosDatumFiles'>;
 
 const NEW: Stores = { ...file, ...lmdb, ...nacos };
-const OLD: readonly Stores[] = await Promise.all(
-  previous.map(async (version) => ({
-    ...(await version.import<typeof file>('./file')),
-    ...(await version.import<typeof lmdb>('./lmdb')),
-    ...(await version.import<typeof nacos>('./nacos')),
-  })),
-);
+const OLD: Stores = {
+  ...(await previous.import<typeof file>('./file')),
+  ...(await previous.import<typeof lmdb>('./lmdb')),
+  ...(await previous.import<typeof nacos>('./nacos')),
+};
 
 const IP = 'a:1';
 
@@ -102,12 +98,10 @@ const USES: Readonly<Record<string, Use>> = {
   },
 };
 
-describe.each(RELEASED)('this version and release %s', (version) => {
-  const old = OLD[RELEASED.indexOf(version)] as Stores;
-
+describe('this version and the previous release', () => {
   test.each(Object.keys(USES))('can take turns reading and writing %s', async (name) => {
     const use = USES[name] as Use;
-    for (const [at, stores] of [old, old, old, NEW, NEW, NEW, old, NEW].entries())
+    for (const [at, stores] of [OLD, OLD, OLD, NEW, NEW, NEW, OLD, NEW].entries())
       expect(await use(stores, at + 1)).toEqual(upTo(at));
   });
 });
@@ -161,6 +155,6 @@ describe('a store with a future format version', () => {
       message: expect.stringContaining('format 99'),
     });
     expect(all()).toEqual(before);
-    for (const old of OLD) await expect(use(old, 4)).rejects.toMatchObject({ name: 'RaftError' });
+    await expect(use(OLD, 4)).rejects.toMatchObject({ code: 'STORE_TOO_NEW' });
   });
 });

@@ -1,26 +1,18 @@
 // A deploy can create a cluster whose nodes do not all run the same version.
 import { afterAll, describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/constants.js';
-import { Previous, type Release, releasesSince } from '../../support/previous-release.js';
+import { Previous } from '../../support/previous-release.js';
 import { CURRENT, type Version, VirtualCluster, versionOf } from './virtual-cluster.js';
 
-async function load(release: Release): Promise<Version> {
-  const previous = new Previous(release);
-  afterAll(() => previous[Symbol.dispose]());
-  return versionOf(previous);
-}
-const RELEASES: Record<string, Version> = {};
-for (const release of releasesSince('0.3.0')) RELEASES[release] = await load(release);
+const previous = new Previous();
+afterAll(() => previous[Symbol.dispose]());
+const OLD = await versionOf(previous);
 
 const members = [A, B, C];
 const GROUPS = ['g0', 'g1', 'g2'];
 
 /** The versions of a, b and c. */
-const MIXES = Object.keys(RELEASES).flatMap((release) =>
-  ['old new new', 'new old new', 'new new old', 'new old old', 'old new old', 'old old new'].map((mix) =>
-    mix.replaceAll('old', release),
-  ),
-);
+const MIXES = ['old new new', 'new old new', 'new new old', 'new old old', 'old new old', 'old old new'];
 
 /** The start times of nodes A, B and C, measured in election timeouts. */
 const STARTS = [
@@ -40,7 +32,7 @@ async function startAll<T>(
 ): Promise<T[]> {
   const plan = members.map((ip, at) => ({
     ip,
-    version: RELEASES[mix.split(' ')[at] ?? ''] ?? CURRENT,
+    version: mix.split(' ')[at] === 'old' ? OLD : CURRENT,
     startMs: (starts[at] ?? 0) * L,
   }));
   const started = [];
@@ -52,10 +44,8 @@ async function startAll<T>(
 }
 
 test('the upgrade tests load different classes for the old version and the current version', () => {
-  for (const old of Object.values(RELEASES)) {
-    expect(old.RaftNode).not.toBe(CURRENT.RaftNode);
-    expect(old.RaftHost).not.toBe(CURRENT.RaftHost);
-  }
+  expect(OLD.RaftNode).not.toBe(CURRENT.RaftNode);
+  expect(OLD.RaftHost).not.toBe(CURRENT.RaftHost);
 });
 
 describe.each(MIXES)('a new three-node cluster (node versions: %s)', (mix) => {

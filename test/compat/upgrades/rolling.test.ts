@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { check } from '../../stress/chaos/check.js';
 import { readLines } from '../../stress/chaos/records.js';
 import { freeAddresses } from '../../support/ports.js';
-import { Previous, RECENT } from '../../support/previous-release.js';
+import { Previous } from '../../support/previous-release.js';
 import { Run, until } from '../../support/runs.js';
 import { Worker } from '../../support/worker.js';
 import type { MemberCalls } from './member.js';
@@ -58,38 +58,35 @@ async function agreed(dist: string): Promise<void> {
   await until(asks, () => 'an agreed leader');
 }
 
-test.each(RECENT)(
-  'no data is lost in a rolling upgrade from release %s, or in the rollback that follows',
-  async (version) => {
-    using previous = new Previous(version);
-    const OLD = previous.dist;
-    const member = fileURLToPath(new URL('member.ts', import.meta.url));
-    await build({ entryPoints: [member], outfile: program, bundle: true, platform: 'node', format: 'esm' });
-    await Promise.all(ips.map((ip) => start(ip, OLD)));
-    await agreed(OLD);
-    const published = new Map<string, string>();
-    const publish = async (ip: string): Promise<void> => {
-      const key = `of ${ip}, ${published.size}`;
-      await members.get(ip)?.ask('publish', key);
-      published.set(key, ip);
-    };
-    for (const [dist, end] of [
-      [NEW, stop],
-      // Kill the nodes for the rollback, because in practice a rollback may follow a crash.
-      [OLD, kill],
-    ] as const) {
-      for (const ip of ips) {
-        await publish(ip);
-        await end(ip);
-        await start(ip, dist);
-        await agreed(dist);
-        await publish(ip);
-      }
+test('no data is lost in a rolling upgrade from the previous release, or in the rollback that follows', async () => {
+  using previous = new Previous();
+  const OLD = previous.dist;
+  const member = fileURLToPath(new URL('member.ts', import.meta.url));
+  await build({ entryPoints: [member], outfile: program, bundle: true, platform: 'node', format: 'esm' });
+  await Promise.all(ips.map((ip) => start(ip, OLD)));
+  await agreed(OLD);
+  const published = new Map<string, string>();
+  const publish = async (ip: string): Promise<void> => {
+    const key = `of ${ip}, ${published.size}`;
+    await members.get(ip)?.ask('publish', key);
+    published.set(key, ip);
+  };
+  for (const [dist, end] of [
+    [NEW, stop],
+    // Kill the nodes for the rollback, because in practice a rollback may follow a crash.
+    [OLD, kill],
+  ] as const) {
+    for (const ip of ips) {
+      await publish(ip);
+      await end(ip);
+      await start(ip, dist);
+      await agreed(dist);
+      await publish(ip);
     }
-    for (const [key, value] of published)
-      for (const member of members.values()) expect(await member.ask('read', key)).toMatchObject({ value });
-    for (const ip of ips) await stop(ip);
-    const journals = new Map(ips.map((ip) => [ip, readLines(join(directory, `${ip}.jsonl`))]));
-    expect(check(journals, EMPTY_REPORT)).toEqual({ violations: [], undecided: 0 });
-  },
-);
+  }
+  for (const [key, value] of published)
+    for (const member of members.values()) expect(await member.ask('read', key)).toMatchObject({ value });
+  for (const ip of ips) await stop(ip);
+  const journals = new Map(ips.map((ip) => [ip, readLines(join(directory, `${ip}.jsonl`))]));
+  expect(check(journals, EMPTY_REPORT)).toEqual({ violations: [], undecided: 0 });
+});

@@ -9,7 +9,7 @@ import { transportContract } from 'raftbeat/testing';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { afterAll, describe, test } from 'vitest';
 import { expectToPass } from '../../support/expect-to-pass.js';
-import { Previous, type Release, releasesSince } from '../../support/previous-release.js';
+import { Previous } from '../../support/previous-release.js';
 import { channels, hub, overMedium, overTcp } from '../../support/transports/harnesses.js';
 import { inTurn } from './in-turn.js';
 
@@ -38,9 +38,9 @@ class NextBroadcastTransport extends BroadcastTransport {
 
 const NextBroadcast = inTurn<ChannelOptions, BroadcastTransport>(BroadcastTransport, NextBroadcastTransport);
 
-/** Returns a harness for each transport, which mixes a released version with the current one. */
-async function mixedWith(version: Release) {
-  const previous = new Previous(version);
+/** Returns a harness for each transport, which mixes the previous release with the current one. */
+async function mixedWithPrevious() {
+  const previous = new Previous();
   afterAll(() => previous[Symbol.dispose]());
   const http = await previous.import<typeof import('raftbeat/http')>('./http');
   const websocket = await previous.import<typeof import('raftbeat/websocket')>('./websocket');
@@ -51,7 +51,7 @@ async function mixedWith(version: Release) {
   const WebSocket = inTurn(websocket.WebSocketTransport, WebSocketTransport);
   const Broadcast = inTurn(broadcast.BroadcastTransport, BroadcastTransport);
   const Cluster = inTurn(cluster.ClusterTransport, ClusterTransport);
-  const release = `release ${version}`;
+  const release = 'the previous release';
   return [
     ['HttpTransport', release, overTcp(() => new Http({ secret }))],
     ['WebSocketTransport', release, overTcp(() => new WebSocket({ secret }))],
@@ -61,8 +61,7 @@ async function mixedWith(version: Release) {
 }
 
 describe.each([
-  ...(await mixedWith('0.2.0-2')),
-  ...(await Promise.all(releasesSince('0.3.0-2').map(mixedWith))).flat(),
+  ...(await mixedWithPrevious()),
   [
     'BroadcastTransport',
     'the next version',

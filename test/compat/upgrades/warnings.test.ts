@@ -1,8 +1,8 @@
-// The checks for lost fields and duplicate ids rely on what every release sends.
+// The checks for lost fields and duplicate ids rely on what the previous release sends.
 import type { Elector, RaftNode } from 'raftbeat';
 import { afterAll, describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/constants.js';
-import { Previous, RECENT } from '../../support/previous-release.js';
+import { Previous } from '../../support/previous-release.js';
 import { CURRENT, type Version, VirtualCluster, versionOf } from './virtual-cluster.js';
 
 const members = [A, B, C];
@@ -26,8 +26,8 @@ const host: Start = async (cluster, version, ip) => {
   return { raft: service.group('g0'), service };
 };
 
-describe.each(RECENT)('beside release %s', async (release) => {
-  const previous = new Previous(release);
+describe('beside the previous release', async () => {
+  const previous = new Previous();
   afterAll(() => previous[Symbol.dispose]());
   const old = await versionOf(previous);
 

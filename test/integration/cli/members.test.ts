@@ -4,7 +4,6 @@ import { expect, test } from 'vitest';
 import { PAUSE_MS } from '../../support/patience.js';
 import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
-import { Previous } from '../../support/previous-release.js';
 import { until } from '../../support/runs.js';
 import { cleanups, cluster, raftbeat, SECRET } from './kit.js';
 
@@ -121,14 +120,13 @@ test('`raftbeat members --remove` warns if no remaining voter can become the lea
   });
 });
 
-/** Starts a single node and a joining node, and runs `raftbeat members --add` with priority 0. */
-async function addWithPriority(Node = RaftNode, Transport = HttpTransport) {
+test('`raftbeat members --add` gives the node the priority in --priority', async () => {
   const [first = '', second = ''] = await freeAddresses(2);
   const create = (ip: string, members: string[]) =>
-    new Node({
+    new RaftNode({
       ip,
       members,
-      transport: new Transport({ secret: SECRET }),
+      transport: new HttpTransport({ secret: SECRET }),
       registry: true,
       clock: runningClock(),
     });
@@ -136,20 +134,6 @@ async function addWithPriority(Node = RaftNode, Transport = HttpTransport) {
   cleanups.push(() => Promise.all([leader.stop(), joiner.stop()]));
   await Promise.all([leader.elect(), joiner.start()]);
   const result = await raftbeat(['members', first, '--add', second, '--priority', '0'], WITH_SECRET);
-  return { ...result, priority: leader.members.find(({ ip }) => ip === second)?.priority };
-}
-
-test('`raftbeat members --add` gives the node the priority in --priority', async () => {
-  expect(await addWithPriority()).toMatchObject({ code: 0, stderr: '', priority: 0 });
-});
-
-test('`raftbeat members --add` fails if an older version has ignored --priority', async () => {
-  using previous = new Previous();
-  const { RaftNode: OldNode } = await previous.import<typeof import('raftbeat')>('.');
-  const { HttpTransport: OldTransport } = await previous.import<typeof import('raftbeat/http')>('./http');
-  expect(await addWithPriority(OldNode, OldTransport)).toMatchObject({
-    code: 1,
-    stderr: expect.stringContaining('" was added with priority 1'),
-    priority: 1,
-  });
+  expect(result).toMatchObject({ code: 0, stderr: '' });
+  expect(leader.members.find(({ ip }) => ip === second)?.priority).toBe(0);
 });

@@ -7,7 +7,7 @@ import { voterProblems } from '../../../src/runtime/gate/voters.js';
 import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
 import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
-import { Previous, releasesSince } from '../../support/previous-release.js';
+import { Previous } from '../../support/previous-release.js';
 import { cleanups, raftbeat } from './kit.js';
 
 const leaderTimeoutMs = 2_000;
@@ -96,45 +96,42 @@ test('`raftbeat state --voters` succeeds on a `RaftHost` cluster until one host 
   expect(await exitCode('--voters', `${members[0]}`)).toBe(1);
 });
 
-test.each(releasesSince('0.3.0'))(
-  '`raftbeat state --voters` ignores and prints the groups that an upgrade from %s adds and drops',
-  async (version) => {
-    using previous = new Previous(version);
-    const { RaftHost: OldHost } = await previous.import<typeof import('raftbeat/host')>('./host');
-    const { HttpTransport: OldTransport } = await previous.import<typeof import('raftbeat/http')>('./http');
-    const members = await freeAddresses(3);
-    const [a = '', b = '', c = ''] = members;
-    const run = async (ip: string, groups: readonly string[], Host = RaftHost, Transport = HttpTransport) => {
-      const host = new Host({
-        ip,
-        members,
-        leaderTimeoutMs: 1_000,
-        clock: runningClock(),
-        transport: new Transport(),
-      });
-      host.on('warning', () => {});
-      cleanups.push(() => host.stop());
-      for (const name of groups) host.group(name);
-      await host.start();
-      return host;
-    };
-    const hosts = await Promise.all(members.map((ip) => run(ip, ['eu', 'us'], OldHost, OldTransport)));
-    await eventually(() => exitCode('--voters', a)).toBe(0);
-    for (const [at, ip] of [a, b].entries()) {
-      await hosts[at]?.stop();
-      await run(ip, ['eu', 'asia']);
-      await eventually(() => raftbeat(['state', '--voters', c])).toMatchObject({
-        code: 0,
-        stdout: expect.stringMatching(
-          new RegExp(
-            `(?=.*group us, which is not open on ${a})(?=.*group asia, which is not open on [^\\n]*${c})`,
-            's',
-          ),
+test('`raftbeat state --voters` ignores and prints the groups that an upgrade from the previous release adds and drops', async () => {
+  using previous = new Previous();
+  const { RaftHost: OldHost } = await previous.import<typeof import('raftbeat/host')>('./host');
+  const { HttpTransport: OldTransport } = await previous.import<typeof import('raftbeat/http')>('./http');
+  const members = await freeAddresses(3);
+  const [a = '', b = '', c = ''] = members;
+  const run = async (ip: string, groups: readonly string[], Host = RaftHost, Transport = HttpTransport) => {
+    const host = new Host({
+      ip,
+      members,
+      leaderTimeoutMs: 1_000,
+      clock: runningClock(),
+      transport: new Transport(),
+    });
+    host.on('warning', () => {});
+    cleanups.push(() => host.stop());
+    for (const name of groups) host.group(name);
+    await host.start();
+    return host;
+  };
+  const hosts = await Promise.all(members.map((ip) => run(ip, ['eu', 'us'], OldHost, OldTransport)));
+  await eventually(() => exitCode('--voters', a)).toBe(0);
+  for (const [at, ip] of [a, b].entries()) {
+    await hosts[at]?.stop();
+    await run(ip, ['eu', 'asia']);
+    await eventually(() => raftbeat(['state', '--voters', c])).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(
+        new RegExp(
+          `(?=.*group us, which is not open on ${a})(?=.*group asia, which is not open on [^\\n]*${c})`,
+          's',
         ),
-      });
-    }
-  },
-);
+      ),
+    });
+  }
+});
 
 test('`raftbeat members --list` needs no leader, registry or secret', async () => {
   const [a = '', b = '', c = ''] = await freeAddresses(3);

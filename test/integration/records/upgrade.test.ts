@@ -3,7 +3,7 @@ import * as replicas from 'raftbeat/replicas';
 import * as schedules from 'raftbeat/schedule';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
-import { isAtLeast, Previous, type Release, releasesSince } from '../../support/previous-release.js';
+import { Previous } from '../../support/previous-release.js';
 import { findMongo, startMongod } from '../../support/servers/mongo.js';
 import { findMariadb, startMysql } from '../../support/servers/mysql.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
@@ -12,19 +12,13 @@ import { describeOnKubernetes } from './cluster.js';
 import { connect } from './open.js';
 
 const CURRENT = { ...replicas, ...schedules, ...mysql };
-const LOADED = new Map<Release, typeof CURRENT>();
-for (const release of releasesSince('0.3.0-2')) LOADED.set(release, await load(release));
-
-async function load(version: Release): Promise<typeof CURRENT> {
-  const previous = new Previous(version);
-  afterAll(() => previous[Symbol.dispose]());
-  return {
-    // Earlier releases have no MySQL record.
-    ...(isAtLeast(version, '0.5.0') ? await previous.import<typeof mysql>('./mysql') : mysql),
-    ...(await previous.import<typeof replicas>('./replicas')),
-    ...(await previous.import<typeof schedules>('./schedule')),
-  };
-}
+const previous = new Previous();
+afterAll(() => previous[Symbol.dispose]());
+const OLD: typeof CURRENT = {
+  ...(await previous.import<typeof mysql>('./mysql')),
+  ...(await previous.import<typeof replicas>('./replicas')),
+  ...(await previous.import<typeof schedules>('./schedule')),
+};
 
 /** Starts an instance of a service. Its replica, its records and its schedules all come from `version`. */
 async function start(version: typeof CURRENT, url: string, service: string) {
@@ -50,12 +44,11 @@ async function start(version: typeof CURRENT, url: string, service: string) {
   return { replica, problems, schedule, control: (name: string) => version.controlSchedule(replica, name) };
 }
 
-function upgradeSuite(url: () => string, first: Release = '0.3.0-2'): void {
-  const releases = [...LOADED].filter(([release]) => isAtLeast(release, first));
-  const orders = releases.flatMap(([name, old]): [string, (typeof CURRENT)[]][] => [
-    [`release ${name}`, [old, CURRENT, old, CURRENT]],
-    [`this version, beside ${name},`, [CURRENT, old, CURRENT, old]],
-  ]);
+function upgradeSuite(url: () => string): void {
+  const orders: [string, (typeof CURRENT)[]][] = [
+    ['the previous release', [OLD, CURRENT, OLD, CURRENT]],
+    ['this version', [CURRENT, OLD, CURRENT, OLD]],
+  ];
 
   test.each(orders)('both versions take turns holding a lease that %s created', async (_, versions) => {
     const service = crypto.randomUUID();
@@ -95,8 +88,8 @@ function upgradeSuite(url: () => string, first: Release = '0.3.0-2'): void {
   });
 }
 
-test('each released version has its own adapters', () => {
-  for (const { inMongo } of LOADED.values()) expect(inMongo).not.toBe(CURRENT.inMongo);
+test('the previous release has its own adapters', () => {
+  expect(OLD.inMongo).not.toBe(CURRENT.inMongo);
 });
 
 describeOnKubernetes('in a Kubernetes Lease,', ({ account }) => upgradeSuite(() => account().url));
@@ -108,7 +101,7 @@ describe.skipIf(!(await hasPostgres()))('in a PostgreSQL table,', () => {
     url = server.url;
     return server.end;
   });
-  upgradeSuite(() => url, '0.5.0');
+  upgradeSuite(() => url);
 });
 
 const mariadb = await findMariadb();
@@ -120,7 +113,7 @@ describe.skipIf(mariadb === null)('in a MariaDB table,', () => {
     url = server.url;
     return server.end;
   });
-  upgradeSuite(() => url, '0.5.0');
+  upgradeSuite(() => url);
 });
 
 const bin = await findMongo();

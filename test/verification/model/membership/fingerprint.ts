@@ -1,11 +1,10 @@
 import type { RaftCore } from '../../../../src/core/core.js';
 import { isFoundingRecord } from '../../../../src/core/joining/rejoin.js';
 import type { MemberChange } from '../../../../src/core/registry/members.js';
-import { applicantsOf, changeQueueOf, isExcluded, sentAtOf } from './leader-fields.js';
+import { applicantsOf } from './leader-fields.js';
 import { NODES, NOW } from './setting.js';
 
-// These functions extract the volatile state of a core that affects its later behavior. Released versions
-// lack some of these fields, or name them differently.
+// These functions extract the volatile state of a core that affects its later behavior.
 
 /** Returns the part of the core's state that still matters after any lease has expired. */
 export function lastingState(core: RaftCore): unknown {
@@ -13,7 +12,7 @@ export function lastingState(core: RaftCore): unknown {
   return [
     [registry?.datums.base, self.state, NODES.filter((ip) => peers.contains(ip))],
     [peers.leader?.ip, peers.lastLeader?.term === self.term, [...(peers.state.votes ?? [])].sort()],
-    [bootstrapState(core), core.rejoining ? [] : (core.awaitedVoters ?? []), rejoinState(core)],
+    [bootstrapState(core), core.rejoining ? [] : core.awaitedVoters, rejoinState(core)],
   ];
 }
 
@@ -27,32 +26,29 @@ export function leaderState(core: RaftCore): unknown {
       ip,
       each.match,
       each.from,
-      isExcluded(each),
+      each.isExcluded,
       each.store,
     ]),
     applicantsOf(registry)
       .map(([ip, { store }]) => [ip, store])
       .sort(),
-    registry.memberChanges?.isReadmitting,
-    change && [change, NODES.filter((ip) => sentAtOf(registry, ip) === NOW)],
+    registry.memberChanges.isReadmitting,
+    change && [change, NODES.filter((ip) => registry.state.progress.get(ip)?.sentAt === NOW)],
   ];
 }
 
 /** Returns the membership change that this leader has accepted but not yet appended. */
 export function queuedChange({ registry }: RaftCore): MemberChange | null {
-  return changeQueueOf(registry)?.queued?.write?.change ?? null;
+  return registry?.memberChanges.queued?.write?.change ?? null;
 }
 
 /** Returns the voters that a node must wait for before its first campaign in a new cluster. */
 export function awaitedFounders(core: RaftCore): readonly string[] {
-  return core.rejoining ? [] : (core.awaitedVoters ?? []).map(({ ip }) => ip).sort();
+  return core.rejoining ? [] : core.awaitedVoters.map(({ ip }) => ip).sort();
 }
 
 function bootstrapState({ state, self, registry }: RaftCore): unknown {
-  const { founders = state.bootstrapPeerIds, foundingTerm = state.bootstrapTerm } = state as {
-    founders?: readonly number[];
-    foundingTerm?: number;
-  };
+  const { bootstrapPeerIds: founders, bootstrapTerm: foundingTerm } = state;
   // After the first election, the ids of the cluster's original members matter only to a core that has a
   // registry.
   return [registry === null && self.term > foundingTerm ? [] : founders.toSorted(), foundingTerm];

@@ -1,6 +1,6 @@
 import type { RaftCore } from '../../../../src/core/core.js';
 import { queuedChange } from './fingerprint.js';
-import { applicantsOf, backdateAcknowledgements, changeQueueOf } from './leader-fields.js';
+import { applicantsOf, backdateAcknowledgements } from './leader-fields.js';
 import { NOW } from './setting.js';
 
 // The clock never advances during the search, so these functions simulate the passage of time by moving
@@ -13,11 +13,10 @@ import { NOW } from './setting.js';
 export function expireTimers(core: RaftCore): void {
   const { state, registry, self } = core;
   state.promise.until = state.electionDue = state.heartbeatDue = state.campaignBackoffUntil = NOW;
-  Object.assign(state, { noCampaignBefore: NOW }); // The older name of `campaignBackoffUntil`.
   if (state.rejoin !== null) state.rejoin.state.startedAt = 0;
   // A voter with priority 0 may always become an interim leader during the search. The liveness check starts
   // later, so there the voter must find out again that it is needed.
-  if (registry?.interim !== undefined) registry.interim.neededUntil = NOW + 1;
+  if (registry !== null) registry.interim.neededUntil = NOW + 1;
   if (self.state !== 'LEADER') return;
   state.lease.state.sentAt.fill(NOW - 1);
   Object.assign(state.lease.state, { isGained: true, end: NOW + 1, majoritySentAt: NOW - 1 });
@@ -35,7 +34,7 @@ export function expireTimers(core: RaftCore): void {
  */
 export function stopWaiting(core: RaftCore): void {
   const { state, registry } = core;
-  const changes = changeQueueOf(registry);
+  const changes = registry?.memberChanges;
   if (changes?.queued) changes.queued = { ...changes.queued, until: NOW };
   else if (core.isBootstrap && state.rejoin !== null) state.rejoin.state.askDue = NOW;
   else if (core.isBootstrap && state.founding !== null && core.awaitedVoters.length > 0)
