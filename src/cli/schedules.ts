@@ -1,6 +1,5 @@
 import { parseArgs } from 'node:util';
-import type { RaftError } from '../core/errors.js';
-import { CANCEL_ADVICE, type ScheduleAction, type SchedulesRequest } from '../wire/schedules.js';
+import type { ScheduleAction, SchedulesRequest } from '../wire/schedules.js';
 import { parseTime } from '../wire/time.js';
 import { rejectCredentials } from './address.js';
 import { type Command, usageError } from './command.js';
@@ -16,7 +15,7 @@ import { askDashboard, checkToken } from './schedules/dashboard-client.js';
 import { describeAction, describeList, describeSchedule, jsonOf } from './schedules/format.js';
 import { readHeaders } from './schedules/headers.js';
 import { askNode } from './schedules/node-client.js';
-import { readActionReply, readReport, withAdvice } from './schedules/replies.js';
+import { readActionReply, readReport } from './schedules/replies.js';
 
 const OPTIONS = {
   ...CLIENT_FLAGS,
@@ -66,9 +65,7 @@ Exit codes: 0: the schedules were listed, or the action was stored; 1: the comma
       throw usageError(
         'schedules: expected a URL and at most one name; quote a name, time or header that contains spaces',
       );
-    const reply = await ask(url, request, values).catch((error: RaftError) => {
-      throw request.cancel && error.code === 'BAD_REQUEST' ? withAdvice(error, CANCEL_ADVICE) : error;
-    });
+    const reply = await ask(url, request, values);
     if (request.action !== undefined) {
       const done = readActionReply(reply, request.action, request.cancel);
       console.log(values.json ? jsonOf(done) : describeAction(done));

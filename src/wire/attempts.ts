@@ -58,7 +58,7 @@ export function outcomeOfRun(runs: Runs, atMs: number): Outcome | undefined {
   const { attempts, lastRun } = runs;
   if (lastRun?.scheduledAtMs !== atMs)
     return attempts.findLast(({ scheduledAtMs }) => scheduledAtMs === atMs);
-  // An older release may have stored the result without updating the history.
+  // A stored history can lack the result.
   const last = lastAttemptOf(runs);
   return last?.result === lastRun.result ? last : lastRun;
 }

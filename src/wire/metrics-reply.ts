@@ -278,7 +278,7 @@ export interface ScheduleAttempt {
   readonly scheduledAtMs: number;
   /** The number of the attempt within its run, starting at 1. */
   readonly attempt: number;
-  /** `unknown` means that the history lacks the outcome, for example because an older release stored it. */
+  /** `unknown` means that the history lacks the outcome. */
   readonly result: 'running' | 'succeeded' | 'failed' | 'timedOut' | 'interrupted' | 'unknown';
   readonly startedAtMs: number;
   /** Null while the attempt is running, or if its end is unknown, as after a crash. */

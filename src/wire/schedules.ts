@@ -18,10 +18,6 @@ const MAX_NAME_LENGTH = 2_000;
 /** How many `whileLeader` jobs an instance lists. A host can have thousands, too many for a reply. */
 export const MAX_LISTED_JOBS = 100;
 
-/** What to tell an operator whose cancel is rejected with `BAD_REQUEST`. */
-export const CANCEL_ADVICE: string =
-  'an instance of an older release cannot cancel a run, so ask an upgraded instance';
-
 export type ScheduleAction = 'runNow' | 'pause' | 'resume';
 
 /** Asks for a report or, with `action`, changes a schedule. */
@@ -36,7 +32,7 @@ export interface SchedulesRequest {
   readonly ifIncomplete?: boolean | undefined;
   /**
    * Makes the action `pause` cancel the run for `scheduledAtMs`, instead of pausing. An action of its own would
-   * pass an `authorize` function that denies actions by name. Older releases reject a pause that has a time.
+   * pass an `authorize` function that denies actions by name.
    */
   readonly cancel?: boolean | undefined;
 }

@@ -148,7 +148,7 @@ function replyOf({ url }: Address, { status, reply }: Answer, token: string | un
 /** Says what answered instead of a dashboard. */
 function explain(answers: readonly Answer[], token: string | undefined): string {
   if (answers.some(({ status, body }) => status === 200 && body.includes('<title>raftbeat')))
-    return 'serves the status page of an older release, or a proxy drops the query string; upgrade raftbeat there';
+    return 'answered with the page instead of its data; check that no proxy drops the query string';
   const { status, message } = answers[0] as Answer;
   if (status === 401 || status === 403)
     return `is behind a proxy or middleware that answered with status ${status}; ${SIGN_IN_ADVICE}`;

@@ -1,6 +1,5 @@
 // Formats the output of `raftbeat schedules`. Names and errors come from the application, so all of it is sanitized.
 
-import { withoutColors } from '../../runtime/color-codes.js';
 import { sanitize, UNPRINTABLE } from '../../runtime/reporting/printable.js';
 import {
   cancelStateOf,
@@ -133,8 +132,8 @@ function resultOf(outcome: Outcome): string {
 }
 
 /**
- * Advises repeating only a run that the state itself shows as unsuccessful. The history is no proof, because an
- * older release completes runs without updating it.
+ * Advises repeating only a run that the state itself shows as unsuccessful. The history is no proof, because it
+ * may lack the attempt that completed a run.
  */
 function adviseRerun(schedule: ScheduleReport): string {
   const isOpen = (atMs: number): boolean => canRunAgain(schedule, atMs);
@@ -170,16 +169,11 @@ function time(ms: number | null | undefined): string {
 /** Returns an empty string if there are no rows. */
 function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   if (rows.length === 0) return '';
-  return tableOf([head, ...rows.map((row) => row.map((cell) => plain(String(cell))))]).trimEnd();
+  return tableOf([head, ...rows.map((row) => row.map((cell) => sanitize(String(cell))))]).trimEnd();
 }
 
 function lines(...texts: readonly string[]): string {
-  return texts.map(plain).join('\n');
-}
-
-/** An older release reports errors with their color codes. */
-function plain(text: string): string {
-  return sanitize(withoutColors(text));
+  return texts.map((text) => sanitize(text)).join('\n');
 }
 
 function paragraphs(...texts: readonly string[]): string {

@@ -1,5 +1,5 @@
 // Sends the signed `schedules` command to a node or host.
-import { RaftError } from '../../core/errors.js';
+import type { RaftError } from '../../core/errors.js';
 import { HttpClient } from '../../transports/http/client.js';
 import { settingsOf } from '../../transports/http/options.js';
 import { replyFields } from '../../wire/error-reply.js';
@@ -31,12 +31,7 @@ export async function askNode(
     .finally(() => client.close());
   const error = errorIn(reply);
   if (error === null) return reply;
-  if (isReplayRejection(error)) throw lostReply(error, request);
-  if (error.code !== 'UNSUPPORTED') throw error;
-  throw new RaftError(
-    'UNSUPPORTED',
-    `${ip} runs an older release without the schedules command; upgrade it, or ask another node`,
-  );
+  throw isReplayRejection(error) ? lostReply(error, request) : error;
 }
 
 /** Returns the id of the node or host, which the signature must cover. */

@@ -1,5 +1,5 @@
 import { outcomeOfRun } from '../../wire/attempts.js';
-import { CANCEL_ADVICE, type ScheduleReport } from '../../wire/schedules.js';
+import type { ScheduleReport } from '../../wire/schedules.js';
 import { ABORTED } from './diagnosis.js';
 import { find, show } from './dom.js';
 import { moment } from './format.js';
@@ -29,8 +29,6 @@ export async function perform(action: Action, schedule: ScheduleReport, atMs: nu
   showResult('Sending the request…');
   const reply = await post({ ...queryOf(action, atMs), schedule: schedule.name });
   if (reply.ok) showResult(done);
-  else if (action === 'stopRun' && reply.code === 'BAD_REQUEST')
-    showResult(`“${verb}” failed: ${reply.message}; ${CANCEL_ADVICE}.`, 'bad');
   // raftbeat's own errors say whether the action may still take effect.
   else if (reply.code !== undefined || reply.kind === 'signIn' || (reply.status >= 400 && reply.status < 500))
     showResult(`“${verb}” failed: ${reply.message}.`, 'bad');

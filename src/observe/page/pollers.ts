@@ -26,7 +26,6 @@ export function pollersOf({ jobs, faults }: Pick<View, 'jobs' | 'faults'>): read
     pollers.set(key, { ...shown, key, faults: [...(known?.faults ?? []), ...added] });
   };
   for (const job of jobs) add(job.name, job);
-  // An older release does not name its jobs.
   for (const fault of faults)
     add(fault.job ?? fault.message, { ...fault, name: fault.job ?? 'unnamed' }, fault);
   return [...pollers.values()].sort((a, b) => Math.sign(b.faults.length) - Math.sign(a.faults.length));

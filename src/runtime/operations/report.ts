@@ -23,7 +23,7 @@ export function reportOf(
   errors: boolean,
 ): JobsReport {
   const shown = (fault: JobFault): JobFault => (errors ? fault : redactFault(fault));
-  // Older releases stored errors with their color codes.
+  // A stored error can contain color codes.
   const shownAttempt = ({ error, ...attempt }: ScheduleAttempt): ScheduleAttempt =>
     errors && error !== undefined ? { ...attempt, error: withoutColors(error) } : attempt;
   return {

@@ -1,8 +1,6 @@
 import type { JobsReport } from 'raftbeat/dashboard';
 import { expect, test } from 'vitest';
-import { describeList, describeSchedule } from '../../../src/cli/schedules/format.js';
 import { shortError } from '../../../src/runtime/short-error.js';
-import { attemptOf, reportOf, scheduleOf } from '../../support/dashboard/reports.js';
 import { elected, type Instance, KINDS } from '../../support/schedules/service.js';
 
 const COLORED = '\x1b[31mno such \x1b[1mtable\x1b[22m\x1b[39m';
@@ -42,17 +40,10 @@ test.each([
   [COLORED, PLAIN],
   ['cut within a code\x1b[3...the end', 'cut within a code...the end'],
   ['cut within a code\x1b...the end', 'cut within a code...the end'],
-])('the error %j that an older release stored is reported as %j', async (stored, shown) => {
+])('the stored error %j is reported as %j', async (stored, shown) => {
   const service = (await elected('replicas')).add({ maxAttempts: 1 }, failWith('placeholder'));
   await service.runTo(12);
   service.record.value = service.record.value!.replace('"placeholder"', JSON.stringify(stored));
   await service.runTo(15);
   expect((await reportOn(service.followers[0])).schedules[0]?.attempts[0]?.error).toBe(shown);
-});
-
-test('the CLI removes color codes from the reply of an older release', () => {
-  const schedule = scheduleOf('report', [attemptOf(0, { result: 'failed', error: COLORED })]);
-  const report = reportOf([schedule], { jobFaults: [{ state: 'failed', message: COLORED }] });
-  expect(describeSchedule(report)).toContain(PLAIN);
-  expect(describeList(report)).toContain(`(failed): ${PLAIN}\n`);
 });
