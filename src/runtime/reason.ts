@@ -27,11 +27,21 @@ export function reasonOf(error: unknown): string {
 
 /** Describes a thrown object that has no message, such as a `Response` or the body of an API's reply. */
 function withoutMessage(thrown: object): string {
-  const { code, statusCode, status = statusCode, statusText, error } = thrown as Record<string, unknown>;
+  const {
+    code,
+    statusCode,
+    status = statusCode,
+    statusText,
+    error,
+    body,
+  } = thrown as Record<string, unknown>;
   const parts = [code, status, statusText, Object(error).message ?? error].filter((part) =>
     ['string', 'number'].includes(typeof part),
   );
-  return parts.join(' ').trim() || byFieldNames(thrown);
+  const summary = parts.join(' ').trim() || byFieldNames(thrown);
+  // The body of an error response explains it, but any other body is data.
+  const detail = Number(status) >= 400 ? (Object(body).message ?? body) : undefined;
+  return typeof detail === 'string' && detail.trim() !== '' ? `${summary}: ${detail.trim()}` : summary;
 }
 
 /** Describes an object by its own `toString`, or else by its field names. The values may be secrets. */

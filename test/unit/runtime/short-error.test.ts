@@ -5,7 +5,12 @@ test.each([
   [{ status: 502, error: 'quota exceeded', token: 'secret' }, '502 quota exceeded'],
   [new Response('', { status: 404, statusText: 'Not Found' }), '404 Not Found'],
   [{ error: { message: 'card declined', token: 'secret' } }, 'card declined'],
-  [{ statusCode: 429, body: 'secret' }, '429'],
+  [{ status: 500, body: 'the ledger is locked\n' }, '500: the ledger is locked'],
+  [{ statusCode: 429, body: { message: 'slow down', token: 'secret' } }, '429: slow down'],
+  [{ status: 502, body: 'cannot reach redis://:secret@cache' }, '502: cannot reach redis://***@cache'],
+  [{ statusCode: 429, body: { token: 'secret' } }, '429'],
+  [{ status: 200, body: 'secret' }, '200'],
+  [{ body: 'secret' }, 'an object with the field body'],
   [{ error: { token: 'secret' } }, 'an object with the field error'],
 ])('the thrown object %o is stored as %j', (thrown, stored) => {
   expect(shortError(thrown)).toBe(stored);
