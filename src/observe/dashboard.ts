@@ -14,6 +14,7 @@ import { isSendableToken, MIN_TOKEN_LENGTH } from './dashboard/token.js';
 export type {
   ActionReply,
   JobsReport,
+  MembersReport,
   ScheduleAction,
   ScheduleReport,
   UnreadableState,
@@ -42,6 +43,8 @@ export interface DashboardOptions<FrameworkRequest = IncomingMessage> {
    * of exactly `true` within 10 s allows it. It receives the request that the handler was called with, so
    * annotate the parameter to get the type of Express or Fetch. An exception denies the request and emits an
    * `AUTHORIZE_FAILED` warning.
+   *
+   * With `controls`, each poll of the page is also checked for `'control'`, and the result shows or hides the buttons.
    *
    * With `express-session`, read `request.session`. With `handler.fetch`, use `request.headers.get('cookie')`.
    */

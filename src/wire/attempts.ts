@@ -16,12 +16,28 @@ export function isIncomplete({ result, wasAborted }: Outcome): boolean {
 }
 
 /**
- * Tells how far a cancel of the attempt has got. Returns null without a cancel, if the job may have succeeded, or
- * after a timeout, when the state no longer shows whether the job has ended.
+ * Tells how far a cancel of the attempt has got. Returns null without a cancel, and if the attempt has a result of
+ * its own, such as the failure before a dropped retry.
  */
-export function cancelStateOf({ result, wasCanceled }: Outcome): 'canceling' | 'canceled' | null {
-  if (wasCanceled !== true || ['succeeded', 'unknown', 'timedOut'].includes(result)) return null;
-  return result === 'running' ? 'canceling' : 'canceled';
+export function cancelStateOf({ result, wasAborted, wasCanceled }: Outcome): 'canceling' | 'canceled' | null {
+  if (wasCanceled !== true) return null;
+  if (result === 'running') return 'canceling';
+  return result === 'interrupted' || wasAborted === true ? 'canceled' : null;
+}
+
+/** Returns what an operator should know about an attempt besides its result, or null. */
+export function sequelOf(outcome: Outcome): string | null {
+  const { result, wasCanceled, isSuperseded } = outcome;
+  if (isSuperseded === true) return 'completed later';
+  if (wasCanceled !== true || cancelStateOf(outcome) !== null) return null;
+  return result === 'succeeded' ? 'despite a cancel' : 'retry canceled';
+}
+
+/** Explains an attempt with `wasAborted`, which counts as a success. */
+export function describeAbortedReturn({ wasCanceled }: Outcome): string {
+  return wasCanceled === true
+    ? 'An operator canceled the run, and its job returned. Check how much of its work is done.'
+    : 'The job returned after its signal was aborted. The run is complete unless the job stops early.';
 }
 
 /** Returns the time of the run that is in progress or waits for a retry, unless it is being canceled. */

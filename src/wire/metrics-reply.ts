@@ -269,7 +269,7 @@ export interface ScheduleRunStatus {
   readonly finishedAtMs: number | null;
   /** When the next attempt is due; null if none is planned. */
   readonly retryAtMs: number | null;
-  /** Set if `runNow` requested the run. */
+  /** Set for an extra run: one that `runNow` requested, or the run of `firstRun: 'at-startup'`. */
   readonly isManual?: boolean;
 }
 
@@ -285,7 +285,7 @@ export interface ScheduleAttempt {
   readonly finishedAtMs: number | null;
   /** The id of the node or host that made the attempt, or the label of the replica. */
   readonly instance: string;
-  /** Set if `runNow` requested the run. */
+  /** Set for an extra run: one that `runNow` requested, or the run of `firstRun: 'at-startup'`. */
   readonly isManual?: boolean;
   /** Set if the job returned after its signal was aborted. It succeeded, but its work may be incomplete. */
   readonly wasAborted?: boolean;

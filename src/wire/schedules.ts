@@ -2,6 +2,7 @@
 import { type ErrorReply, RaftError, shortText } from '../core/errors.js';
 import { Fields } from './fields.js';
 import type {
+  Health,
   HostMetrics,
   JobFault,
   JobStatus,
@@ -35,6 +36,16 @@ export interface SchedulesRequest {
    * pass an `authorize` function that denies actions by name.
    */
   readonly cancel?: boolean | undefined;
+  /** Adds `members` to the report, which may cost a request to the leader. */
+  readonly members?: boolean | undefined;
+}
+
+/** What an instance has found out about the members of its cluster. */
+export interface MembersReport extends Pick<Health, 'missing' | 'nonVoting'> {
+  /** Null unless a leader has reported it. The members that are not listed are then unknown. */
+  readonly failuresTolerated: number | null;
+  /** Set if there is a leader, but no report from it. */
+  readonly unknownReason?: string;
 }
 
 /** Says that an instance cannot read a schedule's state. */
@@ -74,6 +85,8 @@ export interface JobsReport {
   readonly schedules: readonly ScheduleReport[];
   /** The metrics without `schedules`. A group has none. */
   readonly metrics?: RaftMetrics | HostMetrics;
+  /** Only the dashboard's page asks for this. A replica has no members. */
+  readonly members?: MembersReport;
 }
 
 /** Confirms that an action has been stored. */
@@ -104,7 +117,8 @@ export function decodeSchedulesRequest(raw: unknown): SchedulesRequest {
   const ifIncomplete = fields.has('ifIncomplete') ? fields.boolean('ifIncomplete') : undefined;
   if (ifIncomplete && scheduledAtMs === undefined)
     throw new RaftError('BAD_REQUEST', 'ifIncomplete requires scheduledAt');
-  return { type: 'schedules', schedule, action, scheduledAtMs, ifIncomplete, cancel };
+  const members = fields.has('members') ? fields.boolean('members') : undefined;
+  return { type: 'schedules', schedule, action, scheduledAtMs, ifIncomplete, cancel, members };
 }
 
 /** @throws RaftError `BAD_REQUEST` */

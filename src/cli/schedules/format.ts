@@ -9,6 +9,7 @@ import {
   type Outcome,
   outcomeOfRun,
   runningAttemptOf,
+  sequelOf,
   troubledRunsOf,
 } from '../../wire/attempts.js';
 import type { JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
@@ -75,7 +76,7 @@ export function describeSchedule(report: Report): string {
   const { name, cron, timeZone, attempts, lastRun, requestedRunAtMs } = schedule;
   const rows = attempts.map((attempt) => [
     time(attempt.scheduledAtMs),
-    `${attempt.attempt}${attempt.isManual ? ' (manual)' : ''}`,
+    `${attempt.attempt}${attempt.isManual ? ' (extra run)' : ''}`,
     attempt.instance,
     time(Math.floor(attempt.startedAtMs / 1_000) * 1_000),
     durationOf(attempt, report.nowMs),
@@ -125,10 +126,9 @@ function lastResultOf(schedule: ScheduleReport): string {
 }
 
 function resultOf(outcome: Outcome): string {
-  const { result, wasAborted, isSuperseded } = outcome;
-  const sequel = isSuperseded ? ', completed later' : '';
-  if (wasAborted) return `returned after abort${sequel}`;
-  return (cancelStateOf(outcome) ?? (result === 'timedOut' ? 'timed out' : result)) + sequel;
+  const { result, wasAborted } = outcome;
+  const own = wasAborted ? 'returned after abort' : result === 'timedOut' ? 'timed out' : result;
+  return [cancelStateOf(outcome) ?? own, sequelOf(outcome)].filter(Boolean).join(', ');
 }
 
 /**
@@ -142,9 +142,11 @@ function adviseRerun(schedule: ScheduleReport): string {
   if (lostMs !== undefined) return `To repeat the last unsuccessful run, add --run-again ${time(lostMs)}`;
   const atMs = schedule.attempts.map(({ scheduledAtMs }) => scheduledAtMs).findLast(isOpen);
   if (atMs === undefined) return '';
-  return wasAborted(atMs)
-    ? `The run for ${time(atMs)} returned after its signal was aborted. It is complete unless the job stops early; only in that case, repeat it with --run-again.`
-    : `The history shows no success of the run for ${time(atMs)}. Check whether its work was done before you repeat it with --run-again.`;
+  if (!wasAborted(atMs))
+    return `The history shows no success of the run for ${time(atMs)}. Check whether its work was done before you repeat it with --run-again.`;
+  return outcomeOfRun(schedule, atMs)?.wasCanceled
+    ? `The run for ${time(atMs)} was canceled, and its job returned. Check how much of its work is done before you repeat it with --run-again.`
+    : `The run for ${time(atMs)} returned after its signal was aborted. It is complete unless the job stops early; only in that case, repeat it with --run-again.`;
 }
 
 function describeJobFault(instance: string, { state, message, group, job }: JobFault): string {

@@ -61,13 +61,19 @@ export async function respond(request: PageRequest, settings: PageSettings): Pro
       (await settings.authorize?.(isAction ? 'control' : 'view')) ??
       (await settings.ask(isAction ? readActionQuery(request.query) : readReportQuery(request.query)));
     if ('code' in reply) return errorResponse(reply);
-    return dataResponse(200, isAction ? reply : { ...reply, controls: settings.controls });
+    return dataResponse(200, isAction ? reply : { ...reply, ...(await accessOf(request, settings)) });
   } catch (error) {
     // The client may be anonymous, so it does not get the text of an unexpected error.
     return errorResponse(
       error instanceof RaftError ? error : { code: 'INTERNAL', message: 'internal error' },
     );
   }
+}
+
+/** Tells the page whether to offer actions. Other clients find out when they act. */
+async function accessOf({ query }: PageRequest, { controls, authorize }: PageSettings): Promise<object> {
+  const refusal = controls && query.has('page') ? await authorize?.('control') : null;
+  return { controls, ...(refusal && { isViewOnly: true }) };
 }
 
 /** Returns a 401 response if the request lacks the token. */
@@ -111,7 +117,11 @@ function checkSite({ method, header }: PageRequest): void {
 }
 
 function readReportQuery(query: URLSearchParams): SchedulesRequest {
-  return { type: 'schedules', schedule: single(query, 'schedule') };
+  return {
+    type: 'schedules',
+    schedule: single(query, 'schedule'),
+    ...(query.has('page') && { members: true }),
+  };
 }
 
 function readActionQuery(query: URLSearchParams): SchedulesRequest {

@@ -1,9 +1,9 @@
-import { outcomeOfRun } from '../../wire/attempts.js';
+import { describeAbortedReturn, outcomeOfRun } from '../../wire/attempts.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
-import { ABORTED } from './diagnosis.js';
 import { find, show } from './dom.js';
 import { moment } from './format.js';
 import { post } from './server.js';
+import { showResult } from './toast.js';
 
 export type Action = 'runNow' | 'runAgain' | 'stopRun' | 'pause' | 'resume';
 
@@ -17,6 +17,11 @@ interface Wording {
 const HURRIES_RETRIES = 'A failing run gets its remaining attempts first, without their long delays.';
 
 const dialog = find<HTMLDialogElement>('confirm');
+let onAccepted = (): void => {};
+
+export function afterEachAction(listener: () => void): void {
+  onAccepted = listener;
+}
 
 /**
  * Asks for confirmation, sends the action once, and shows the result. Resolves with whether it was accepted.
@@ -26,9 +31,9 @@ const dialog = find<HTMLDialogElement>('confirm');
 export async function perform(action: Action, schedule: ScheduleReport, atMs: number): Promise<boolean> {
   const { verb, question, effect, done } = wordingOf(action, schedule, atMs);
   if (!(await confirm(question, effect, verb))) return false;
-  showResult('Sending the request…');
+  showResult('Sending the request…', 'pending');
   const reply = await post({ ...queryOf(action, atMs), schedule: schedule.name });
-  if (reply.ok) showResult(done);
+  if (reply.ok) showResult(done, 'good');
   // raftbeat's own errors say whether the action may still take effect.
   else if (reply.code !== undefined || reply.kind === 'signIn' || (reply.status >= 400 && reply.status < 500))
     showResult(`“${verb}” failed: ${reply.message}.`, 'bad');
@@ -37,6 +42,7 @@ export async function perform(action: Action, schedule: ScheduleReport, atMs: nu
       `The outcome is unknown: ${reply.message}. Check “${schedule.name}” before you try again.`,
       'bad',
     );
+  if (reply.ok) onAccepted();
   return reply.ok;
 }
 
@@ -66,7 +72,8 @@ function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Word
         lastRun.scheduledAtMs !== atMs &&
         (lastRun.result === 'running' || lastRun.retryAtMs !== null);
       const caution = isOtherUnfinished ? ` Another run is unfinished. ${HURRIES_RETRIES}` : '';
-      const aborted = outcomeOfRun(schedule, atMs)?.wasAborted ? `${ABORTED} ` : '';
+      const outcome = outcomeOfRun(schedule, atMs);
+      const aborted = outcome?.wasAborted ? `${describeAbortedReturn(outcome)} ` : '';
       return {
         verb: 'Run again',
         question: `Run ${name} again?`,
@@ -117,11 +124,5 @@ function confirm(question: string, effect: string, verb: string): Promise<boolea
   });
 }
 
-function showResult(text: string, tone = ''): void {
-  find('toast').className = `toast ${tone}`;
-  show('result', text);
-}
-
 find('proceed').addEventListener('click', () => dialog.close('confirmed'));
 find('cancel').addEventListener('click', () => dialog.close());
-find('dismiss').addEventListener('click', () => showResult(''));

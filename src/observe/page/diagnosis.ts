@@ -5,8 +5,7 @@ import { describeRecentLoss } from '../../wire/recent-loss.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
 import type { Label } from './format.js';
 
-export const ABORTED =
-  'The job returned after its signal was aborted. The run is complete unless the job stops early.';
+const PAUSED: Label = ['paused', 'neutral'];
 
 const OUTCOMES: Readonly<Record<Outcome['result'], Label>> = {
   succeeded: ['succeeded', 'good'],
@@ -44,8 +43,14 @@ export function statusOf(schedule: ScheduleReport): Label {
   const trouble = troubleOf(schedule);
   if (trouble !== null) return trouble;
   const last = lastOutcomeOf(schedule);
-  if (pausedAtMs !== undefined && last?.result !== 'running') return ['paused', 'neutral'];
+  if (pausedAtMs !== undefined && last?.result !== 'running') return PAUSED;
   return last === null ? ['not run yet', 'neutral'] : outcomeOf(last);
+}
+
+/** Returns the status, and the pause if the status hides it. The row, the filter and the counts all use these. */
+export function labelsOf(schedule: ScheduleReport): readonly Label[] {
+  const status = statusOf(schedule);
+  return schedule.pausedAtMs === undefined || status === PAUSED ? [status] : [status, PAUSED];
 }
 
 export function lastOutcomeOf(schedule: ScheduleReport): Outcome | null {

@@ -1,8 +1,9 @@
 import { MAX_LISTED_JOBS } from '../../wire/schedules.js';
 import type { InstanceFault, View } from './answers.js';
-import { statusOf, troubleOf } from './diagnosis.js';
+import { labelsOf, troubleOf } from './diagnosis.js';
 import { badge, find, html, show } from './dom.js';
 import { count, long, number, type Tone } from './format.js';
+import { membersOf, troubledMembersOf } from './members.js';
 import { type Poller, pollersOf } from './pollers.js';
 import { isHandingOver } from './report.js';
 
@@ -23,16 +24,20 @@ export function showJobs(view: View): void {
     pollers.filter(({ faults }) => faults.length > 0).length +
     schedules.filter((schedule) => troubleOf(schedule) !== null).length;
   const isLeaderless = report.kind !== 'host' && report.leader === null;
+  const members = membersOf(report);
   const alarms = [
     unreadable.length > 0 && 'The state cannot be read',
-    troubled > 0 && `${count(troubled, 'job')} ${troubled === 1 ? 'needs' : 'need'} attention`,
+    describeAttention(troubled, 'job'),
+    !isLeaderless && describeAttention(troubledMembersOf(members).length, 'member'),
   ].filter(Boolean);
   const waiting = isHandingOver(report) ? 'Handing over leadership' : 'Waiting for a leader';
-  show('verdict', alarms.join('; ') || (isLeaderless ? waiting : 'No problems reported'));
+  const calm =
+    members?.unknownReason === undefined ? 'No problems reported' : 'The members’ state is unknown';
+  show('verdict', alarms.join('; ') || (isLeaderless ? waiting : calm));
   find('verdict').classList.toggle('alarm', alarms.length > 0);
   show('unreadable', ...unreadable.map((text) => html('p', 'error', text)));
   const tally = new Map<string, number>();
-  for (const [status] of schedules.map(statusOf)) tally.set(status, (tally.get(status) ?? 0) + 1);
+  for (const [status] of schedules.flatMap(labelsOf)) tally.set(status, (tally.get(status) ?? 0) + 1);
   const parts = [...tally].sort().map(([status, times]) => `${number(times)} ${status}`);
   const sentences = [
     schedules.length === 0
@@ -46,6 +51,15 @@ export function showJobs(view: View): void {
   ];
   show('counts', sentences.filter(Boolean).join(' '));
   show('faults', ...pollers.map(drawPoller));
+}
+
+/** An alarm stays, but the absence of one is no longer known. */
+export function forgetVerdict(): void {
+  if (!find('verdict').classList.contains('alarm')) show('verdict', 'Unknown');
+}
+
+function describeAttention(troubled: number, noun: string): string | false {
+  return troubled > 0 && `${count(troubled, noun)} ${troubled === 1 ? 'needs' : 'need'} attention`;
 }
 
 function drawPoller({ key, name, group, state, instance, faults }: Poller): Element {

@@ -2,20 +2,27 @@ import type { HostMetrics, RaftMetrics } from '../../wire/metrics-reply.js';
 import type { View } from './answers.js';
 import { type Child, find, html, show } from './dom.js';
 import { type Label, moment, number, rough } from './format.js';
+import { describeMembers, isHealthOutdated, membersOf, troubledMembersOf } from './members.js';
 import { summarizeNoLeader } from './no-leader.js';
 import { healthTextOf, isHandingOver, type Report } from './report.js';
 
 /** Shows which instance the page describes, who leads, and the health of the cluster. */
 export function showLeader({ report, nowMs }: View): void {
   const { instance, metrics } = report;
-  const [role, tone] = roleOf(report);
   show('ip', instance);
-  show('state', role);
-  find('state').className = `badge ${tone}`;
-  document.title = `${instance} · ${role} · raftbeat`;
+  showRole(roleOf(report));
   showHealth(report);
+  showMembers(report);
   if (metrics !== undefined && 'groups' in metrics) showGroups(metrics);
   else showSingleLeader(report, metrics, nowMs);
+}
+
+/** Removes every claim about leadership, because the instance may have died since its last answer. */
+export function forgetLeader(): void {
+  showRole(['unknown', 'neutral']);
+  show('leader', 'Unknown');
+  for (const id of ['since', 'health', 'next-step', 'members']) show(id);
+  for (const id of ['diagnosis', 'lease']) find(id).hidden = true;
 }
 
 /**
@@ -28,9 +35,23 @@ export function isServedByTransport({ instance, kind }: Report): boolean {
   return kind === 'node' && location.pathname.endsWith('/ui') && isSamePort;
 }
 
+function showRole([role, tone]: Label): void {
+  show('state', role);
+  find('state').className = `badge ${tone}`;
+  document.title = `${find('ip').textContent} · ${role} · raftbeat`;
+}
+
+function showMembers(report: Report): void {
+  const members = membersOf(report);
+  const isFine = troubledMembersOf(members).length === 0 && members?.unknownReason === undefined;
+  show('members', describeMembers(report));
+  find('members').className = isFine ? 'small quiet' : 'small alarm';
+}
+
 function showHealth(report: Report): void {
   const { leader, metrics } = report;
-  const text = healthTextOf(report);
+  const text =
+    isHealthOutdated(report) && leader === null ? 'Waiting for an election.' : healthTextOf(report);
   const summary = summarizeNoLeader(text);
   // A healthy follower's text would only repeat the heading.
   show('health', summary?.cause ?? (text !== `${leader} is the leader` && text));
@@ -79,6 +100,7 @@ function showGroups(metrics: HostMetrics): void {
   show('leader', `${number(groups - leaderless)} of ${number(groups)} have a leader`);
   find('leader').classList.toggle('alarm', leaderless > 0);
   show('lease-name', 'Shortest lease left');
+  find('lease').hidden = false;
   showLease(metrics, leads > 0, 'none');
 }
 

@@ -1,10 +1,11 @@
+import { afterEachAction } from './actions.js';
 import { Answers } from './answers.js';
 import { Backoff, POLL_MS } from './backoff.js';
 import { find, show } from './dom.js';
 import { long, moment } from './format.js';
-import { showJobs } from './jobs.js';
-import { showLeader } from './leader.js';
-import { showNodes } from './nodes.js';
+import { forgetVerdict, showJobs } from './jobs.js';
+import { forgetLeader, showLeader } from './leader.js';
+import { forgetRoles, showNodes } from './nodes.js';
 import type { Report } from './report.js';
 import { showSchedules } from './schedule-list.js';
 import { get, hasToken, setToken } from './server.js';
@@ -16,26 +17,31 @@ const GRACE_MS = 3_000;
 const answers = new Answers();
 const backoff = new Backoff();
 let updatedAtMs: number | null = null;
+let polls = 0;
+let pollTimer: ReturnType<typeof setTimeout> | undefined;
 let staleTimer: ReturnType<typeof setTimeout> | undefined;
 let isStale = true;
 let failure: string | null = null;
 let isBlockedByPolicy = false;
 
-/** Polls until the user has to enter the token or to sign in. */
+/** Polls until the user has to enter the token or to sign in. A call replaces the poll that is waiting or in progress. */
 async function poll(): Promise<void> {
+  clearTimeout(pollTimer);
+  const turn = ++polls;
   if (document.hidden) return rest();
   const startedAtMs = performance.now();
   const reply = await get<Report>();
+  if (turn !== polls) return;
   if (!reply.ok && reply.kind === 'token') return askForToken();
   find('login').hidden = true;
   if (reply.ok) {
     const intervalMs = backoff.afterSuccess();
-    setTimeout(poll, startedAtMs + intervalMs - performance.now());
+    pollTimer = setTimeout(poll, startedAtMs + intervalMs - performance.now());
     failure = null;
     return render(reply.body, intervalMs);
   }
   const delayMs = backoff.afterFailure(reply);
-  if (delayMs < Infinity) setTimeout(poll, delayMs);
+  if (delayMs < Infinity) pollTimer = setTimeout(poll, delayMs);
   // A stored token would replace the browser's Basic credentials after the reload, too.
   if (reply.status === 401) setToken(null);
   failure = reply.message;
@@ -44,9 +50,8 @@ async function poll(): Promise<void> {
 
 /** Waits until the tab is visible. The old data stays dimmed until the next answer. */
 function rest(): void {
-  clearTimeout(staleTimer);
   if (!isStale) showConnection('lost', 'connecting', '');
-  isStale = true;
+  markStale();
   document.addEventListener('visibilitychange', poll, { once: true });
 }
 
@@ -68,8 +73,18 @@ function render(report: Report, intervalMs: number): void {
   staleTimer = setTimeout(showStale, intervalMs + GRACE_MS);
 }
 
-function showStale(): void {
+/** Withdraws what holds only for the moment, such as who leads. */
+function markStale(): void {
+  clearTimeout(staleTimer);
+  if (isStale) return;
   isStale = true;
+  forgetLeader();
+  forgetRoles();
+  forgetVerdict();
+}
+
+function showStale(): void {
+  markStale();
   const age = updatedAtMs === null ? '' : ` The page shows the state at ${moment(updatedAtMs)}.`;
   const reason = isBlockedByPolicy
     ? 'a Content-Security-Policy blocks the page’s requests; exempt this path from the policy that your proxy adds'
@@ -86,8 +101,7 @@ function showConnection(state: 'live' | 'lost' | 'locked', text: string, banner:
 }
 
 function askForToken(): void {
-  clearTimeout(staleTimer);
-  isStale = true;
+  markStale();
   showConnection('locked', 'not signed in', '');
   const inUrl =
     new URLSearchParams(location.search).has('token') &&
@@ -101,7 +115,7 @@ function askForToken(): void {
 
 find('login').addEventListener('submit', (event) => {
   event.preventDefault();
-  // A token is set only while it is being checked. A second submission would start a second polling loop.
+  // A token is set only while it is being checked. A second submission would replace it with the empty field.
   if (hasToken()) return;
   const field = find<HTMLInputElement>('token');
   setToken(field.value.trim());
@@ -116,6 +130,7 @@ document.addEventListener('securitypolicyviolation', ({ effectiveDirective, disp
   showStale();
 });
 
+afterEachAction(poll);
 find('blocked').remove();
 show('link-text', 'connecting');
 void poll();

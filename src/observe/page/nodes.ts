@@ -1,16 +1,19 @@
 import type { HostMetrics, LinkMetrics, PeerMetrics, RaftMetrics } from '../../wire/metrics-reply.js';
-import { badge, find, html, show, svg } from './dom.js';
+import type { MembersReport } from '../../wire/schedules.js';
+import { badge, find, html, patch, show, svg } from './dom.js';
 import { type Label, long, number, short } from './format.js';
 import { isServedByTransport } from './leader.js';
 import type { Report } from './report.js';
 
 const TREND_LENGTH = 60;
+const UNKNOWN: Label = ['unknown', 'neutral'];
 
 /** A host knows only the link to a peer, and a node has no link to itself. */
 type Peer = Pick<LinkMetrics, 'ip'> & Partial<PeerMetrics> & { readonly isSelf?: boolean };
 
 interface Cluster {
   readonly metrics: RaftMetrics | HostMetrics;
+  readonly members: MembersReport;
   /** Undefined on a host. */
   readonly node: RaftMetrics | undefined;
   /** Only a leader contacts every peer. */
@@ -31,6 +34,7 @@ export function showNodes(report: Report): void {
   if (metrics === undefined || kind === 'replica') return;
   const node = 'groups' in metrics ? undefined : metrics;
   const isLeading = 'groups' in metrics ? metrics.leads > 0 : metrics.isLeader;
+  const members = report.members ?? metrics.health;
   const titles = ['Node', 'Role'];
   if (node !== undefined) titles.push('Term');
   if (node !== undefined && node.last.seq > 0) titles.push('Revision');
@@ -39,13 +43,17 @@ export function showNodes(report: Report): void {
   const self = node === undefined ? [] : [{ ip: node.ip, state: node.state, term: node.term, isSelf: true }];
   show(
     'peers',
-    ...[...self, ...metrics.peers].map((peer) => rowOf({ metrics, node, isLeading, nowMs }, peer)),
+    ...[...self, ...metrics.peers].map((peer) => rowOf({ metrics, members, node, isLeading, nowMs }, peer)),
   );
-  const advice = isServedByTransport(report)
-    ? ' Open its status page to see which nodes are responding.'
-    : '';
+  const advice = isServedByTransport(report) ? ' Its status page shows their response times.' : '';
   const isPartial = !isLeading && metrics.peers.length > 0 && node?.leader !== null;
   show('note', isPartial && `Only the leader contacts every node.${advice}`);
+}
+
+export function forgetRoles(): void {
+  shown = null;
+  for (const { cells } of find<HTMLTableSectionElement>('peers').rows)
+    patch(cells[1] as Element, [badge(UNKNOWN)]);
 }
 
 function rowOf(cluster: Cluster, peer: Peer): Element {
@@ -81,16 +89,18 @@ function isSilent({ metrics, node, isLeading, nowMs }: Cluster, { silentMs }: Pe
 }
 
 function roleOf(cluster: Cluster, peer: Peer): Label {
-  const { metrics, node, isLeading } = cluster;
+  const { members, node, isLeading } = cluster;
+  if (members.nonVoting.includes(peer.ip)) return ['cannot vote', 'bad'];
+  if (members.missing.includes(peer.ip) || isSilent(cluster, peer)) return ['not responding', 'bad'];
+  // Only a leader hears from every peer, so the others are known only through its report.
+  const isKnown = peer.isSelf || isLeading || (node?.leader !== null && members.failuresTolerated !== null);
+  if (!isKnown) return UNKNOWN;
   if (peer.ip === node?.leader) return ['leader', 'good'];
-  if (metrics.health.nonVoting.includes(peer.ip)) return ['cannot vote', 'bad'];
-  if (metrics.health.missing.includes(peer.ip) || isSilent(cluster, peer)) return ['not responding', 'bad'];
-  if (node?.leader === null && peer.isSelf) return ['waiting', 'fair'];
+  if (node?.leader === null) return ['waiting', 'fair'];
   if (peer.isVoter === false) return ['observer', 'neutral'];
-  // Only a leader hears from every peer. Other nodes show the configured role.
-  if (!peer.isSelf && !isLeading) return [peer.isVoter ? 'voter' : 'member', 'neutral'];
   if (peer.state === undefined) return ['responding', 'neutral'];
-  return peer.state === 'CANDIDATE' ? ['candidate', 'fair'] : ['follower', 'neutral'];
+  const isCandidate = peer.state === 'CANDIDATE' && (peer.isSelf || isLeading);
+  return isCandidate ? ['candidate', 'fair'] : ['follower', 'neutral'];
 }
 
 function revisionOf({ last, isLeader }: RaftMetrics, { matchSeq = null, isSelf }: Peer): string | false {

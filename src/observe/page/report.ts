@@ -1,8 +1,12 @@
 import { handoverHeadline } from '../../wire/phrases.js';
 import type { JobsReport } from '../../wire/schedules.js';
 
-/** The response to `?json`. */
-export type Report = JobsReport & { readonly controls: boolean };
+/** The response to `?json&page`. */
+export interface Report extends JobsReport {
+  readonly controls: boolean;
+  /** Set if there are controls, but the application does not allow this user to use them. */
+  readonly isViewOnly?: boolean;
+}
 
 export function healthTextOf({ metrics, handover }: Report): string {
   return metrics?.health.text ?? handover ?? '';

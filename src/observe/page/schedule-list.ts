@@ -2,7 +2,7 @@ import type { ScheduleReport } from '../../wire/schedules.js';
 import { type Action, perform } from './actions.js';
 import type { View } from './answers.js';
 import { drawLegend } from './bars.js';
-import { statusOf, troubleOf } from './diagnosis.js';
+import { labelsOf, troubleOf } from './diagnosis.js';
 import { arrange, find, html, isInUse, patch, show } from './dom.js';
 import { count, number } from './format.js';
 import { drawRow, signatureOf } from './schedule-row.js';
@@ -41,8 +41,8 @@ class Row {
     this.element.remove();
   }
 
-  draw({ nowMs, report: { controls } }: View): void {
-    const options = { nowMs, controls, isOpen: this.#isOpen };
+  draw({ nowMs, report: { controls, isViewOnly } }: View): void {
+    const options = { nowMs, controls: controls && !isViewOnly, isOpen: this.#isOpen };
     const signature = signatureOf(this.schedule, options);
     if (signature === this.#signature) return;
     this.#signature = signature;
@@ -77,10 +77,11 @@ export function showSchedules(next: View): void {
   );
   for (const schedule of view.schedules) rows.get(schedule.name)?.update(schedule);
   find('scheduling').hidden = rows.size === 0;
-  const { controls, errors } = view.report;
+  const { controls, isViewOnly, errors } = view.report;
   const limits = [
     !errors && 'Errors are hidden; to show them, set the transport option ui: { token, errors: true }.',
     !controls && 'This page is read-only; to run or pause schedules, set controls: true.',
+    isViewOnly && 'You may view the schedules, but not change them.',
   ];
   show('limits', limits.filter(Boolean).join(' '));
   refresh();
@@ -89,7 +90,7 @@ export function showSchedules(next: View): void {
 function refresh(): void {
   const filter = find<HTMLInputElement>('filter').value.trim().toLowerCase();
   const isMatch = ({ schedule, element }: Row): boolean =>
-    `${schedule.name} ${statusOf(schedule)[0]}`.toLowerCase().includes(filter) ||
+    [schedule.name, ...labelsOf(schedule).map(([text]) => text)].join(' ').toLowerCase().includes(filter) ||
     element.contains(document.activeElement);
   const matching = [...rows.values()]
     .filter(isMatch)

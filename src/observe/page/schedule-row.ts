@@ -1,8 +1,10 @@
 import {
   cancelableRunOf,
   canRunAgain,
+  describeAbortedReturn,
   elapsedMsOf,
   runningAttemptOf,
+  sequelOf,
   troubledRunsOf,
 } from '../../wire/attempts.js';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
@@ -10,7 +12,7 @@ import { describeRecentLoss } from '../../wire/recent-loss.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
 import type { Action } from './actions.js';
 import { drawBars } from './bars.js';
-import { ABORTED, lastOutcomeOf, outcomeOf, statusOf, troubleOf } from './diagnosis.js';
+import { labelsOf, lastOutcomeOf, outcomeOf, troubleOf } from './diagnosis.js';
 import { badge, type Child, html } from './dom.js';
 import { moment, relative, short } from './format.js';
 
@@ -44,7 +46,7 @@ export function signatureOf(schedule: ScheduleReport, { nowMs, isOpen, controls 
 }
 
 function drawOverview(schedule: ScheduleReport, { nowMs, isOpen }: RowOptions): Element {
-  const { name, cron, timeZone, lastRun, attempts, pausedAtMs } = schedule;
+  const { name, cron, timeZone, lastRun, attempts } = schedule;
   const when = (label: string, text: string, atMs: number | null | undefined): Element =>
     html(
       'div',
@@ -53,8 +55,6 @@ function drawOverview(schedule: ScheduleReport, { nowMs, isOpen }: RowOptions): 
       typeof atMs === 'number' && html('time', '', moment(atMs, timeZone)),
     );
   const next = nextOf(schedule);
-  const status = statusOf(schedule);
-  const isAlsoPaused = pausedAtMs !== undefined && status[0] !== 'paused';
   return html(
     'div',
     'overview',
@@ -64,7 +64,7 @@ function drawOverview(schedule: ScheduleReport, { nowMs, isOpen }: RowOptions): 
       html('bdi', '', name),
       html('span', '', `${cron} (${timeZone})`),
     ),
-    html('div', 'status', badge(status), isAlsoPaused && badge(['paused', 'neutral'])),
+    html('div', 'status', ...labelsOf(schedule).map(badge)),
     html('div', 'chart', attempts.length > 0 && drawBars(attempts, nowMs)),
     when('Last run', describeLastRun(schedule, nowMs), (runningAttemptOf(schedule) ?? lastRun)?.startedAtMs),
     when(
@@ -110,6 +110,7 @@ function drawTrouble(schedule: ScheduleReport, { controls }: RowOptions): Child 
     attempt: attempts.findLast(({ scheduledAtMs }) => scheduledAtMs === atMs),
   }));
   const recentLoss = describeRecentLoss(schedule);
+  const last = lastOutcomeOf(schedule);
   const isRange = lostRuns !== undefined && lostRuns.firstMs !== lostRuns.lastMs;
   // A fault that quotes the error would only repeat what follows.
   const isRepeated = runs.some(({ attempt }) => attempt?.error && fault?.message.includes(attempt.error));
@@ -135,7 +136,7 @@ function drawTrouble(schedule: ScheduleReport, { controls }: RowOptions): Child 
     { class: `trouble ${trouble[1]}`, 'data-key': 'trouble' },
     fault !== null && (isRange || !isRepeated) && html('p', 'error', fault.message),
     recentLoss !== null && html('p', 'error', recentLoss),
-    lastOutcomeOf(schedule)?.wasAborted === true && html('p', '', ABORTED),
+    last?.wasAborted === true && html('p', '', describeAbortedReturn(last)),
     ...items,
   );
 }
@@ -143,7 +144,8 @@ function drawTrouble(schedule: ScheduleReport, { controls }: RowOptions): Child 
 function summaryOf(attempt: ScheduleAttempt): string {
   const { finishedAtMs, startedAtMs, instance } = attempt;
   const duration = finishedAtMs === null ? '' : ` after ${short(Math.max(0, finishedAtMs - startedAtMs))}`;
-  return `attempt ${attempt.attempt} ${outcomeOf(attempt)[0]} on ${instance}${duration}`;
+  const summary = `attempt ${attempt.attempt} ${outcomeOf(attempt)[0]} on ${instance}${duration}`;
+  return [summary, sequelOf(attempt)].filter(Boolean).join(', ');
 }
 
 function drawDetails(schedule: ScheduleReport, options: RowOptions): Element {
@@ -180,7 +182,8 @@ function drawAttempt(
   attempt: ScheduleAttempt,
   { nowMs, controls }: RowOptions,
 ): Element {
-  const { scheduledAtMs, startedAtMs, instance, error, isManual, isSuperseded } = attempt;
+  const { scheduledAtMs, startedAtMs, instance, error, isManual } = attempt;
+  const sequel = sequelOf(attempt);
   const cell = (label: string, text: string, kind = 'num'): Element =>
     html('td', { class: kind, 'data-label': label }, text);
   const ms = elapsedMsOf(attempt, nowMs);
@@ -190,16 +193,11 @@ function drawAttempt(
     'tr',
     '',
     cell('run for', moment(scheduledAtMs, schedule.timeZone)),
-    cell('attempt', `${attempt.attempt}${isManual ? ', manual' : ''}`),
+    cell('attempt', `${attempt.attempt}${isManual ? ', extra run' : ''}`),
     cell('started', moment(startedAtMs, schedule.timeZone)),
     cell('took', ms === null ? '–' : short(ms)),
     cell('on', instance, 'instance'),
-    html(
-      'td',
-      'outcome',
-      badge(outcomeOf(attempt)),
-      isSuperseded === true && html('p', 'quiet', 'completed later'),
-    ),
+    html('td', 'outcome', badge(outcomeOf(attempt)), sequel !== null && html('p', 'quiet', sequel)),
     html('td', 'n', controls && isLatestOfRun && runAgainButton(schedule, scheduledAtMs)),
   );
   const reason =

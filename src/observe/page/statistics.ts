@@ -1,10 +1,12 @@
 import type { HostMetrics, LeaderChange, RaftMetrics } from '../../wire/metrics-reply.js';
+import type { MembersReport } from '../../wire/schedules.js';
 import { find, html, show } from './dom.js';
 import { count, moment, number, short } from './format.js';
+import { troubledMembersOf } from './members.js';
 import type { Report } from './report.js';
 
 /** Shows the instance's counters and the leader changes that it has seen. */
-export function showStatistics({ metrics, kind }: Report): void {
+export function showStatistics({ metrics, members, kind }: Report): void {
   find('history').hidden = metrics === undefined || 'groups' in metrics;
   if (metrics === undefined) return;
   const { leaderChanges, electionsWon, electionsBegun, errors } = metrics;
@@ -12,7 +14,7 @@ export function showStatistics({ metrics, kind }: Report): void {
   const codes = Object.entries(errors).map(([code, times]) => `${code} ${number(times)}`);
   show(
     'tiles',
-    ...tilesOfCluster(metrics),
+    ...tilesOfCluster(metrics, members ?? metrics.health),
     tile('Leader changes', leaderChanges, elections),
     ...(kind === 'replica' ? [] : tilesOfWork(metrics)),
     tile('Errors', sum(errors), codes.join(', ') || 'none', codes.length > 0),
@@ -22,10 +24,15 @@ export function showStatistics({ metrics, kind }: Report): void {
   show('changes', ...changes, changes.length === 0 && html('li', 'quiet', 'none yet'));
 }
 
-function tilesOfCluster(metrics: RaftMetrics | HostMetrics): readonly (Element | false)[] {
-  const { failuresTolerated: spare, ok } = metrics.health;
+/** The style hides these tiles while the page is stale. */
+function tilesOfCluster(
+  metrics: RaftMetrics | HostMetrics,
+  members: MembersReport,
+): readonly (Element | false)[] {
+  const spare = members.failuresTolerated ?? metrics.health.failuresTolerated;
+  const isBad = spare === 0 && (!metrics.health.ok || troubledMembersOf(members).length > 0);
   return [
-    spare !== null && tile('Failures tolerated', spare, 'voters that can still fail', spare === 0 && !ok),
+    spare !== null && tile('Failures tolerated', spare, 'voters that can still fail', isBad),
     'groups' in metrics && tile('Groups', metrics.groups, `${number(metrics.leads)} led by this host`),
   ];
 }

@@ -5,6 +5,7 @@ import { errorReply } from '../../wire/error-reply.js';
 import {
   type ActionReply,
   decodeSchedulesRequest,
+  type MembersReport,
   type ScheduleAction,
   type SchedulesReply,
   type SchedulesRequest,
@@ -55,10 +56,18 @@ export function operationsOf(raft: unknown): Operations | undefined {
 
 type Target = Pick<Scheduling, 'host' | 'log' | 'namePrefix'>;
 
-export function createOperations(target: Target, view: () => InstanceView): Operations {
+/** @param members absent for a replica. See `MemberSurvey` */
+export function createOperations(
+  target: Target,
+  view: () => InstanceView,
+  members?: () => Promise<MembersReport>,
+): Operations {
   const answer = async (raw: unknown, client: Client): Promise<SchedulesReply> => {
     try {
-      return await handle(target, view(), decodeSchedulesRequest(raw), client);
+      const request = decodeSchedulesRequest(raw);
+      // The survey can take seconds, so the rest of the report is read afterwards.
+      const found = request.members && members !== undefined && { members: await members() };
+      return await handle(target, { ...view(), ...found }, request, client);
     } catch (error) {
       return errorReply(error);
     }

@@ -23,12 +23,33 @@ test('a foreign 403 for an action points to CSRF middleware', () => {
   expect(failureOf('POST', new Response(null, { status: 403 }), null).message).toContain('CSRF');
 });
 
-test('after a proxy’s 503, which may be a rate limit, the page returns to full speed gradually', () => {
-  const backoff = new Backoff();
-  backoff.afterFailure(failureOf('GET', new Response(null, { status: 503 }), null));
-  const waits = Array.from({ length: 30 }, () => backoff.afterSuccess() / 1_000);
-  expect([...waits.slice(0, 3), waits.at(-1)]).toEqual([15, 14, 13, 1]);
-});
+const UNAVAILABLE = failureOf('GET', new Response(null, { status: 503 }), null);
+
+test.each([1, 20])(
+  'after an outage in which a proxy answers 503 %d times, the page is soon at full speed',
+  (times) => {
+    const backoff = new Backoff();
+    for (let failures = 0; failures < times; failures++) backoff.afterFailure(UNAVAILABLE);
+    expect(Array.from({ length: 5 }, () => backoff.afterSuccess() / 1_000)).toEqual([2, 2, 2, 1, 1]);
+  },
+);
+
+test.each([2, 5, 10])(
+  'the page adapts to a limit of one request in %d s that answers with 503',
+  (seconds) => {
+    const backoff = new Backoff();
+    const results: boolean[] = [];
+    for (let nowMs = 0, allowedAtMs = 0; nowMs < 3_600_000; ) {
+      const isAllowed = nowMs >= allowedAtMs;
+      results.push(isAllowed);
+      if (isAllowed) allowedAtMs = nowMs + seconds * 1_000;
+      nowMs += isAllowed ? backoff.afterSuccess() : backoff.afterFailure(UNAVAILABLE);
+    }
+    const allowed = results.filter(Boolean).length;
+    expect(allowed / results.length).toBeGreaterThan(0.75);
+    expect(allowed).toBeGreaterThan(3_600 / seconds / 2);
+  },
+);
 
 test('raftbeat’s own 503 does not slow the page once it is over', () => {
   const backoff = new Backoff();
