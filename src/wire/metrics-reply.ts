@@ -247,7 +247,7 @@ export interface ScheduleStatus {
   readonly lostRuns?: { readonly firstMs: number; readonly lastMs: number };
   /** Set for five minutes after this process gives up on a run or skips one, even if a later run succeeds. */
   readonly hasRecentLoss?: boolean;
-  /** The `lostRuns` of the last five minutes that this process has seen, even if a later run has succeeded. */
+  /** The `lostRuns` of the last five minutes that this process has seen, until they have been run again. */
   readonly recentlyLostRuns?: { readonly firstMs: number; readonly lastMs: number };
   /** The duration of the last attempt that succeeded, failed or timed out. */
   readonly lastDurationMs?: number;

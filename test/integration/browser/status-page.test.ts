@@ -109,7 +109,7 @@ describe('The status page', () => {
       followers[0].peers
         .map(({ ip }) => ip)
         .toSorted((a, b) => Number(b === followers[0].ip) - Number(a === followers[0].ip))
-        .map((ip) => (ip === followers[0].ip ? 'follower' : ip === leader.ip ? 'leader' : 'voter')),
+        .map((ip) => (ip === leader.ip ? 'leader' : 'follower')),
     );
     expect(await follower.page.locator('#leader a').getAttribute('href')).toBe(`http://${leader.ip}/raft/ui`);
     expect([...faults, ...follower.faults]).toEqual([]);
@@ -181,7 +181,7 @@ describe('The status page', () => {
     expect(await texts(page, '#state, #peers .badge')).toEqual([
       'waiting for a leader',
       'waiting',
-      'voter',
+      'unknown',
       'not responding',
     ]);
     expect(await texts(page, '#since')).toEqual(['Term 6']);
