@@ -10,6 +10,7 @@ import { createOperations, type Operations } from '../runtime/operations/operati
 import type { InstanceView } from '../runtime/operations/report.js';
 import { signalOf } from '../runtime/options/wait-options.js';
 import type { RejectionThrottle } from '../runtime/rejection-throttle.js';
+import type { MembersReport } from '../wire/schedules.js';
 import type { GroupDriver } from './group-driver.js';
 
 /** The object behind a `RaftGroup`; see `HostedGroup`. */
@@ -22,6 +23,7 @@ export interface GroupBackend {
   readonly throttle: RejectionThrottle;
   scheduling(): Scheduling;
   instanceView(): InstanceView;
+  members(): Promise<MembersReport>;
   resign(to?: string): Promise<string>;
   leave(): Promise<void>;
   /** Passes an event to the host, and then calls the group's listeners. */
@@ -51,7 +53,12 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
 
   /** @internal What the dashboard and the `schedules` command can do. */
   get internalOperations(): Operations {
-    return createOperations(this.internalScheduling, () => this.#backend.instanceView());
+    const backend = this.#backend;
+    return createOperations(
+      this.internalScheduling,
+      () => backend.instanceView(),
+      () => backend.members(),
+    );
   }
 
   /**

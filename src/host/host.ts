@@ -16,6 +16,7 @@ import { listJobs } from '../runtime/jobs/job-list.js';
 import { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import { withSchedulesCommand } from '../runtime/operations/command.js';
+import { MemberSurvey } from '../runtime/operations/member-survey.js';
 import { createOperations, type Operations } from '../runtime/operations/operations.js';
 import { viewOf } from '../runtime/operations/report.js';
 import type { StopOptions } from '../runtime/options/stop-options.js';
@@ -136,6 +137,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       throttle: new RejectionThrottle(this.#options.clock),
       schedules: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
       scheduleLog: this.#reporter.scheduleLog,
+      survey: new MemberSurvey(this.#options, () => this.metrics()),
       isStarted: () => this.#lifecycle.isStarted,
       pendingStart: (group) => {
         const rejoined = this.#rejoinIfLookedUp(group);
@@ -152,8 +154,12 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   /** @internal What the dashboard and the `schedules` command can do. */
   get internalOperations(): Operations {
-    const { schedules, scheduleLog } = this.#groupHost;
-    return createOperations({ host: schedules, log: scheduleLog }, () => viewOf('host', this.metrics()));
+    const { schedules, scheduleLog, survey } = this.#groupHost;
+    return createOperations(
+      { host: schedules, log: scheduleLog },
+      () => viewOf('host', this.metrics()),
+      () => survey.report([...this.#groups.values()].map(({ view }) => view.leader)),
+    );
   }
 
   /** @internal See `checkVoters`. */

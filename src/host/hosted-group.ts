@@ -7,6 +7,7 @@ import { listJobs } from '../runtime/jobs/job-list.js';
 import { type JobOwner, JobRunner, type JobRunnerOptions } from '../runtime/jobs/job-runner.js';
 import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
 import { LeaderView, type ViewOwner } from '../runtime/leader-view.js';
+import type { MemberSurvey } from '../runtime/operations/member-survey.js';
 import type { InstanceView } from '../runtime/operations/report.js';
 import { detached } from '../runtime/process/async-context.js';
 import type { RejectionThrottle } from '../runtime/rejection-throttle.js';
@@ -14,6 +15,7 @@ import type { SuccessorChoice } from '../runtime/successor-choice.js';
 import type { Waiters } from '../runtime/waiters.js';
 import type { JobFault, JobStatus } from '../wire/metrics-reply.js';
 import { handoverHeadline } from '../wire/phrases.js';
+import type { MembersReport } from '../wire/schedules.js';
 import { type GroupBackend, RaftGroup } from './group.js';
 import type { GroupCallbacks, GroupDriver } from './group-driver.js';
 
@@ -28,6 +30,7 @@ export interface GroupHost {
   readonly throttle: RejectionThrottle;
   readonly schedules: ScheduleHost;
   readonly scheduleLog: Scheduling['log'];
+  readonly survey: MemberSurvey;
   readonly pendingStart: (group: HostedGroup) => Waiters<void> | null;
   readonly isStarted: () => boolean;
   readonly onJobFault: (group: HostedGroup) => void;
@@ -111,6 +114,10 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
       jobFaults: this.jobFaults().map((fault) => ({ ...fault, group: this.name })),
       ...listJobs([this]),
     };
+  }
+
+  members(): Promise<MembersReport> {
+    return this.#host.survey.report([this.view.leader]);
   }
 
   resign(to?: string): Promise<string> {
