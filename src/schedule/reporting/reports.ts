@@ -7,7 +7,7 @@ import { ATTEMPT_FIELDS, type ScheduleLog } from '../../runtime/reporting/report
 import { maskUrls } from '../../runtime/short-error.js';
 import type { AttemptCounts, JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
 import { type AttemptNotes, entryOf, recentOf } from '../state/recent.js';
-import { RECENT_LOSS_MS } from '../state/seen-loss.js';
+import { RECENT_LOSS_MS, type SeenLoss } from '../state/seen-loss.js';
 import { isCanceled, type Loss, type Run, type Runs, type State } from '../state/state.js';
 import type { FailedRuns } from './failed-runs.js';
 
@@ -60,10 +60,10 @@ export class Reports {
   /** This node's last failed attempt. The stored history may lack the attempt, or its error. */
   #lastFailure: ScheduleAttempt | null = null;
   /**
-   * When this node last gave up on a run or skipped one. `scheduledAtMs` is set if that was a single run, so that
-   * completing it here clears the loss.
+   * When this node last gave up on a run or skipped one. `runs` is set if their times are known, so that completing
+   * them clears the loss.
    */
-  #lastLost: { readonly atMs: number; readonly scheduledAtMs: number | null } | null = null;
+  #lastLost: { readonly atMs: number; readonly runs: Runs | null } | null = null;
   /** The attempt whose retry this node last announced, unless it has withdrawn that announcement. */
   #announcedRetry: Run | null = null;
   #hasExplainedStop = false;
@@ -88,8 +88,9 @@ export class Reports {
   }
 
   /** See `ScheduleStatus`. */
-  hasRecentLoss(nowMs: number): boolean {
-    return Math.abs(nowMs - (this.#lastLost?.atMs ?? -Infinity)) < RECENT_LOSS_MS;
+  hasRecentLoss(nowMs: number, seen: SeenLoss): boolean {
+    const { atMs = -Infinity, runs = null } = this.#lastLost ?? {};
+    return Math.abs(nowMs - atMs) < RECENT_LOSS_MS && (runs === null || !seen.isMadeUp(runs));
   }
 
   /** Returns the problem that `health.jobFaults` shows for this schedule, or null if there is none. */
@@ -187,7 +188,8 @@ export class Reports {
     this.#counts.succeeded++;
     this.#failedInARow = 0;
     this.#sinks.failedRuns.onSucceeded(this.#name);
-    if (run.scheduledAtMs === this.#lastLost?.scheduledAtMs) this.#lastLost = null;
+    const { firstMs, lastMs } = this.#lastLost?.runs ?? {};
+    if (firstMs === run.scheduledAtMs && lastMs === firstMs) this.#lastLost = null;
     log?.(
       this.#name,
       this.#message(`completed ${attemptOf(run)} in ${durationOf(run)} ms`),
@@ -247,7 +249,7 @@ export class Reports {
       state.loss !== undefined || isCanceled(state, run) || (state.lastSuccessAtMs ?? 0) > startedAtMs;
     if (retryAtMs === null) {
       this.#localLoss ??= { text: summary, scheduledAtMs, isCleared };
-      this.#noteLoss(scheduledAtMs);
+      this.#noteLoss({ firstMs: scheduledAtMs, lastMs: scheduledAtMs });
     }
     this.#announcedRetry = retryAtMs === null ? null : run;
     const advice = retryAtMs === null && result === 'interrupted' ? CHECK_ADVICE : '';
@@ -298,7 +300,7 @@ export class Reports {
 
   /** @param isFault false for runs that a pause has skipped */
   skipped(loss: Loss, reason: string, isFault: boolean): void {
-    if (isFault) this.#noteLoss(loss.firstMs === loss.lastMs ? loss.firstMs : null);
+    if (isFault) this.#noteLoss(loss);
     this.warn('SCHEDULE_SKIPPED', `skipped the missed ${runsOf(loss)}; ${reason}`);
   }
 
@@ -342,8 +344,8 @@ export class Reports {
     this.#sinks.warn({ code, message: this.#message(text) });
   }
 
-  #noteLoss(scheduledAtMs: number | null): void {
-    this.#lastLost = { atMs: this.#sinks.clock.wallNow(), scheduledAtMs };
+  #noteLoss(runs: Runs | null): void {
+    this.#lastLost = { atMs: this.#sinks.clock.wallNow(), runs };
   }
 
   #emitFailure(run: Run, message: string, cause: unknown): void {

@@ -24,7 +24,7 @@ export function statusOf({ name, calendar, clock, seen, reports }: Registration)
     ...(pausedAtMs !== undefined && { pausedAtMs }),
     ...(requestedRunAtMs !== undefined && { requestedRunAtMs }),
     ...(loss !== undefined && { lostRuns: { firstMs: loss.firstMs, lastMs: loss.lastMs } }),
-    ...(reports.hasRecentLoss(clock.wallNow()) && { hasRecentLoss: true }),
+    ...(reports.hasRecentLoss(clock.wallNow(), seen.loss) && { hasRecentLoss: true }),
     ...(recentlyLostRuns !== null && { recentlyLostRuns }),
     ...(lastDurationMs !== null && { lastDurationMs }),
     attemptCounts: reports.counts,

@@ -12,7 +12,7 @@ import { INITIAL, isUnfinished, type Run, resumeAfter, type State } from './stat
 export class SeenState {
   /** The state that was seen last. */
   state: State = INITIAL;
-  readonly loss: SeenLoss = new SeenLoss();
+  readonly loss: SeenLoss;
   /**
    * Runs that were due at or before this time must not start. The field is set only while recorded runs are
    * missing from the stored state, which happens after a deletion or a restore from backup.
@@ -42,6 +42,7 @@ export class SeenState {
    *   error, and is forgotten when the state is deleted
    */
   constructor(calendar: Calendar, clock: Clock, maxSkewMs: number, activation: Activation) {
+    this.loss = new SeenLoss(calendar);
     this.#calendar = calendar;
     this.#clock = clock;
     this.#maxSkewMs = maxSkewMs;
