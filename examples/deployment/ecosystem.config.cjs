@@ -16,7 +16,8 @@ module.exports = {
         // One member per worker, selected by NODE_APP_INSTANCE.
         RAFTBEAT_MEMBERS: '127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003',
         RAFTBEAT_SECRET_FILE: '/etc/billing/secret',
-        // Keep this outside the release's folder, which a deploy may replace.
+        // Keep this outside the release's folder, which a deploy may replace. Before you change it, stop the app
+        // and move the stores, or the cluster starts empty.
         RAFTBEAT_DATA_DIR: '/var/lib/billing',
       },
       // During a reload, pm2 starts a new worker and then waits this long before it stops the old worker. The
