@@ -1,10 +1,10 @@
-import { link, mkdir, readFile, rmdir, stat, utimes } from 'node:fs/promises';
+import { lchown, link, mkdir, readFile, rmdir, stat, utimes, writeFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftError } from '../core/errors.js';
-import { createFile, ifExists, retryWhileBusy, rm, succeeds } from './file/files.js';
+import { ifExists, retryWhileBusy, rm, succeeds } from './file/files.js';
 import { isRunning, type LockOwner, newOwner, parseOwner, TOUCH_INTERVAL_MS } from './lock-owner.js';
 import { listenAsOwner, removeSocket } from './lock-socket.js';
-import { DIRECTORY_MODE, type FileUser } from './permissions.js';
+import { DIRECTORY_MODE, FILE_MODE, type FileUser } from './permissions.js';
 
 /**
  * The owner of a lock touches the lock file periodically. If the owner's process cannot be checked, the lock
@@ -77,8 +77,8 @@ export class FileLock {
       (await tryLink()) || ((await takeover.removeIfStale()) && tryLink());
     const stopListening = self.start === null ? listenAsOwner(self.token) : () => {};
     try {
-      const file = await createFile(draft, user);
-      await file.writeFile(`${JSON.stringify(self)}\n`).finally(() => file.close());
+      await writeFile(draft, `${JSON.stringify(self)}\n`, { flag: 'wx', mode: FILE_MODE });
+      if (user !== null) await lchown(draft, user.uid, user.gid).catch(() => {});
       const fileId = await fileIdOf(draft);
       while (!(await retryWhileBusy(attempt))) {
         if (performance.now() > deadline)

@@ -1,20 +1,16 @@
 /** @module raftbeat/file */
 
-import { createHash } from 'node:crypto';
 import { dirname } from 'node:path';
-import { RaftError } from '../../core/errors.js';
+import type { RaftError } from '../../core/errors.js';
 import type { StoredState } from '../../core/outputs.js';
 import type { DataChanges } from '../../core/registry/datum.js';
 import { RegistryState } from '../../runtime/store/registry-state.js';
 import type { RaftStore, Stored } from '../../runtime/store/store.js';
-import { tryParseJson } from '../../wire/parse-json.js';
 import { LockedPath } from '../locked-path.js';
-import { checkOwner, isStoredState, stateOf } from '../stored-state.js';
+import { checkOwner, stateOf } from '../stored-state.js';
 import { DataFiles, type DataOptions } from './data.js';
 import {
-  checkFormat,
   compactionThreshold,
-  corrupt,
   type FileStoreOptions,
   readFileOrNull,
   replaceSmallFile,
@@ -23,13 +19,7 @@ import {
   tempPath,
 } from './files.js';
 import { removeUnused } from './generations.js';
-
-/**
- * The format numbers of the state file. Format 2 means that the store also has registry data files, so a
- * reader that knows only format 1 rejects the store instead of ignoring its data.
- */
-const FORMATS = { withoutData: 1, withData: 2 };
-const LAYOUT = /^\{"checksum":"([0-9a-f]{64})","content":(\{.*\})\}\n$/s;
+import { type Content, decode, encode, FORMATS } from './state-file.js';
 
 export type { FileStoreOptions } from './files.js';
 export { FileGroupStore, type FileGroupStoreOptions } from './groups.js';
@@ -64,7 +54,7 @@ interface Opened {
  * import { fromEnv } from 'raftbeat/env';
  * import { FileStore } from 'raftbeat/file';
  *
- * const raft = fromEnv({ store: new FileStore('./data/raft') }); // one path per node
+ * const raft = fromEnv({ store: new FileStore('/var/lib/billing/raft') }); // one path per node
  * ```
  */
 export class FileStore implements RaftStore {
@@ -169,34 +159,4 @@ async function load(path: string, ip: string): Promise<Content | null> {
   // peers rely on it.
   await syncDirectory(dirname(path));
   return content;
-}
-
-interface Content extends StoredState {
-  readonly format: number;
-  readonly ip: string;
-}
-
-function encode(content: Content): string {
-  const text = JSON.stringify(content);
-  return `{"checksum":"${sha256(text)}","content":${text}}\n`;
-}
-
-function decode(text: string, path: string): Content {
-  const [, checksum, payload] = LAYOUT.exec(text) ?? [];
-  // Reject a file that is not a raftbeat store. A file that starts with a zero byte was damaged by a crash.
-  // Such a file skips this check, and is reported as malformed below.
-  if (/^(?!\{"checksum":)[^\0]/.test(text))
-    throw new RaftError('STORE_CORRUPT', `${path} is not a raftbeat store`);
-  if (payload === undefined)
-    throw corrupt(path, text === '' ? 'it is empty' : 'it is truncated or malformed');
-  if (sha256(payload) !== checksum) throw corrupt(path, 'checksum mismatch');
-  const content = (tryParseJson(payload) ?? {}) as Partial<Content>;
-  checkFormat(path, content.format, FORMATS.withData);
-  if (typeof content.ip !== 'string' || !isStoredState(content))
-    throw corrupt(path, 'a field has an invalid value');
-  return content as Content;
-}
-
-function sha256(text: string): string {
-  return createHash('sha256').update(text).digest('hex');
 }

@@ -73,7 +73,7 @@ export function tempPath(path: string): string {
 }
 
 /** Opens an empty file for writing. A new file is private to `user`. */
-export async function createFile(path: string, user: FileUser): Promise<fs.FileHandle> {
+async function createFile(path: string, user: FileUser): Promise<fs.FileHandle> {
   if (user === null) return open(path, 'w', FILE_MODE);
   // The store's user could have planted a link here, and root must not hand over the link's target.
   await rm(path, { force: true });
