@@ -1,62 +1,68 @@
-// Recognizes variables that `node --env-file` has misread. It includes a byte order mark in the name of the
-// first variable. Node 20 does the same with a tab, and with preceding lines that it fails to skip, such as a
-// line of spaces or an indented comment. After an empty value with a trailing space, Node 22 and 24 take the
-// next line for that value.
+// Rejects the variables that `node --env-file` has misread. A node would otherwise run without its member
+// list, its secret or its store.
+import { RaftError } from '../core/errors.js';
 
 /** Environment variables by name, as in `process.env`. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Captures the intended name from the last line of a misread name. `\s` also matches a byte order mark. */
-const INTENDED_NAME = /^(?:.*\n)?\s*(?:export\s+)?(\w+)\s*$/s;
+/** Captures the intended name from the last line of a name. `\s` also matches a byte order mark. */
+const OWN_NAME = /(?:^|\n)\s*(?:export\s+)?(RAFTBEAT_\w+|NODE_ENV|NODE_APP_INSTANCE)\s*$/;
 
 /** Matches a value that is one whole assignment, but not a shell command that starts with one. */
-const SWALLOWED_LINE = /^(?:export\s+)?(RAFTBEAT_\w+)\s*=\s*(["'[].*["'\]]|(?:[^\s,]|,\s*)+)$/;
+const WHOLE_LINE = /^(?:export\s+)?(RAFTBEAT_\w+)\s*=\s*(?:["'[].*["'\]]|(?:[^\s,]|,\s*)+)$/;
 
-/** Matches a misread name whose last line is a comment. */
-const COMMENT = /(?:^|\n)\s*#[^\n]*$/;
+const UTF_16 = 'the env file looks like UTF-16, which Node cannot read. Save it as UTF-8';
 
-interface HiddenVariable {
-  readonly value: string | undefined;
-  readonly hasByteOrderMark: boolean;
-  /** Whether the value seems to continue on lines that Node has dropped. */
-  readonly isCutShort?: boolean;
+const MOVE_STORE_FIRST =
+  'Correcting RAFTBEAT_DATA_DIR changes where a node looks for its store. A node that has run with this mistake keeps ' +
+  'its store under its working directory, in ".raftbeat" or in a directory named after the misread value. First stop ' +
+  'every node that uses that directory, and move its files to the intended one, which must be empty';
+
+/**
+ * Checks that raftbeat's variables have arrived as they were written. The error quotes no value, because any
+ * of them can contain a secret.
+ *
+ * @throws RaftError `BAD_OPTION` naming each misread variable and the cause
+ */
+export function checkEnvFile(env: Environment): void {
+  const problems = new Set<string>();
+  let mayMoveStore = false;
+  for (const [key, value = ''] of Object.entries(env)) {
+    const problem = findProblem(env, key, value);
+    if (problem === null) continue;
+    problems.add(problem);
+    mayMoveStore ||= problem === UTF_16 || `${key} ${value}`.includes('RAFTBEAT_DATA_DIR');
+  }
+  if (mayMoveStore) problems.add(MOVE_STORE_FIRST);
+  if (problems.size > 0) throw new RaftError('BAD_OPTION', [...problems].join('. '));
+}
+
+function findProblem(env: Environment, key: string, value: string): string | null {
+  // All that remains of such a file is a name that starts with the two undecodable bytes of its byte order mark.
+  if (key.startsWith('\uFFFD\uFFFD')) return UTF_16;
+  const name = OWN_NAME.exec(key)?.[1];
+  // The real environment overrides the file, so a misread line is harmless if its variable is also set there.
+  if (name !== undefined && name !== key && !env[name])
+    return key.startsWith('\uFEFF')
+      ? `${name} was misread, because a byte order mark precedes it. Save the env file as UTF-8 without that mark`
+      : `${name} was misread, because Node joined its name with the text around it. In the env file, remove tabs, indentation, spaces on blank lines and stray text there`;
+  const swallowed = WHOLE_LINE.exec(value)?.[1];
+  if (swallowed !== undefined && (name === key || !env[swallowed]))
+    return `${swallowed} was misread, because Node took its line for the value of the empty variable above it. In the env file, remove the space after that variable's equals sign`;
+  if (name !== key) return null;
+  if (/RAFTBEAT_\w+\s*=/.test(value))
+    return `${name} contains the assignment of another variable. Set each one separately, and end every line of an env file with LF or CRLF`;
+  if (name === 'RAFTBEAT_MEMBERS' && isUnfinished(value.trim()))
+    return `${name} is incomplete, probably because it continues on a second line. Keep the list on one line, close its quotes and brackets, and remove any trailing separator`;
+  return null;
 }
 
 /**
- * Returns the variables whose names were misread, keyed by the intended name. A variable that is also set
- * under its intended name is left out.
+ * Whether a list leaves a quote or bracket open, or has only one item and then a separator or backslash. A
+ * longer list may end with a separator, as templates write it: its first node cannot elect itself alone.
  */
-export function hiddenVariables(env: Environment): ReadonlyMap<string, HiddenVariable> {
-  const hidden = new Map<string, HiddenVariable>();
-  for (const [key, value] of Object.entries(env)) {
-    const [, swallowed, assigned = ''] = SWALLOWED_LINE.exec(value ?? '') ?? [];
-    if (swallowed !== undefined && !env[swallowed] && !COMMENT.test(key))
-      hidden.set(swallowed, { value: assigned, hasByteOrderMark: false, isCutShort: isUnfinished(assigned) });
-    const name = INTENDED_NAME.exec(key)?.[1] ?? key;
-    if (name === key || env[name]) continue;
-    const hasByteOrderMark = key.startsWith('\uFEFF');
-    // Any other name could be the last line of an unquoted private key, which must not appear in a warning.
-    if (hasByteOrderMark || /^(?:RAFTBEAT|NODE)_/.test(name)) hidden.set(name, { value, hasByteOrderMark });
-  }
-  return hidden;
-}
-
-/** Whether a list leaves a quote or bracket open, or has only one item and then a separator or backslash. */
-export function isUnfinished(list: string): boolean {
+function isUnfinished(list: string): boolean {
   const count = (character: string): number => list.split(character).length - 1;
   const hasOpenQuote = ['"', "'", '`'].some((quote) => count(quote) % 2 === 1);
   return hasOpenQuote || count('[') > count(']') || /^[^\s"',;]+\s*[,;\\][\s\\]*$/.test(list);
-}
-
-/** If `value` is the next line of the env file, returns the name of the variable on that line. */
-export function swallowedVariable(value: string | undefined): string | undefined {
-  return SWALLOWED_LINE.exec(value ?? '')?.[1];
-}
-
-/**
- * Whether Node has read a UTF-16 env file, such as Windows PowerShell writes. All that remains of the file is
- * a variable whose name starts with the two undecodable bytes of its byte order mark.
- */
-export function hasUtf16File(env: Environment): boolean {
-  return Object.keys(env).some((key) => key.startsWith('\uFFFD\uFFFD'));
 }

@@ -1,11 +1,9 @@
-import type { EventEmitter } from 'eventemitter3';
 import { RaftError } from '../core/errors.js';
-import { RaftNode, type RaftNodeEvents } from '../node/node.js';
+import { RaftNode } from '../node/node.js';
 import { type Clock, systemClock } from '../runtime/clock.js';
 import { notRunning } from '../runtime/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { StopOptions } from '../runtime/options/stop-options.js';
-import { maskAssignment, maskError } from './merged-variables.js';
 import type { Settings } from './settings.js';
 import type { Wait } from './wait.js';
 
@@ -17,7 +15,6 @@ const POLL_MS = 100;
  */
 export class EnvNode extends RaftNode {
   readonly #warnings: RaftWarning[];
-  #emptyStoreWarning: RaftWarning | null;
   readonly #clock: Clock;
   readonly #wait: Wait | null;
   /**
@@ -26,10 +23,9 @@ export class EnvNode extends RaftNode {
    */
   #stops = 0;
 
-  constructor({ options, warnings, emptyStoreWarning }: Settings, wait: Wait | null) {
+  constructor({ options, warnings }: Settings, wait: Wait | null) {
     super(options);
     this.#warnings = [...warnings];
-    this.#emptyStoreWarning = emptyStoreWarning;
     this.#clock = options.clock ?? systemClock;
     this.#wait = wait;
   }
@@ -44,7 +40,7 @@ export class EnvNode extends RaftNode {
         return await super.start();
       } catch (error) {
         const wait = this.#wait;
-        if (wait === null || !isInUse(error) || this.#clock.now() >= since + wait.ms) throw maskError(error);
+        if (wait === null || !isInUse(error) || this.#clock.now() >= since + wait.ms) throw error;
         if (!hasWarned) this.emit('warning', waitingWarning(this.ip, wait, error));
         hasWarned = true;
       }
@@ -57,28 +53,11 @@ export class EnvNode extends RaftNode {
     this.#stops++;
     return super.stop(options);
   }
-
-  // A listener could watch for `EMPTY_STORE` too, but it would keep every warning from reaching stderr.
-  override emit<Name extends EventEmitter.EventNames<RaftNodeEvents>>(
-    name: Name,
-    ...args: Parameters<EventEmitter.EventListener<RaftNodeEvents, Name>>
-  ): boolean {
-    const hasListeners = super.emit(name, ...args);
-    if (name === 'warning' && (args[0] as RaftWarning | undefined)?.code === 'EMPTY_STORE')
-      this.#onEmptyStore();
-    return hasListeners;
-  }
-
-  #onEmptyStore(): void {
-    const warning = this.#emptyStoreWarning;
-    this.#emptyStoreWarning = null;
-    if (warning !== null) this.emit('warning', warning);
-  }
 }
 
 function waitingWarning(ip: string, { ms, advice }: Wait, cause: RaftError): RaftWarning {
   const message = `waiting up to ${Math.round(ms / 1_000)} s for another process that runs as ${ip} to stop (${cause.message}). ${advice}`;
-  return { code: 'START_DELAYED', message: maskAssignment(message) };
+  return { code: 'START_DELAYED', message };
 }
 
 function isInUse(error: unknown): error is RaftError {

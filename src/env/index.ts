@@ -3,8 +3,8 @@
 import { RaftError } from '../core/errors.js';
 import type { RaftNode } from '../node/node.js';
 import { SECRET_WARNINGS } from '../transports/broker/secret-warnings.js';
+import { checkEnvFile } from './env-file.js';
 import { EnvNode } from './env-node.js';
-import { maskError, mergedVariableWarnings } from './merged-variables.js';
 import { checkEnvOptions, type EnvOptions } from './options.js';
 import { readSecrets } from './parse.js';
 import { readSettings } from './settings.js';
@@ -18,22 +18,25 @@ export type { EnvOptions } from './options.js';
  * Creates a node from environment variables. It uses HTTP, a file store, `preset: 'service'` and
  * `stopOnSignals`.
  *
- * - `RAFTBEAT_MEMBERS`: every node's `host:port`. If it is unset, the node runs alone. With
- *   `NODE_ENV=production`, leaving it unset is an error.
+ * - `RAFTBEAT_MEMBERS`: every node's `host:port`, or `local` for a single process without a port.
  * - `RAFTBEAT_ADDRESS`: this node's address in that list. By default it is found by host name, IP address and
  *   `NODE_APP_INSTANCE`.
- * - `RAFTBEAT_SECRET`, `RAFTBEAT_SECRET_FILE` or `RAFTBEAT_SECRETS` (a JSON array): required beyond loopback.
- * - `RAFTBEAT_DATA_DIR`: a directory that survives restarts and deploys. The default is `.raftbeat`.
+ * - `RAFTBEAT_SECRET`, `RAFTBEAT_SECRET_FILE` or `RAFTBEAT_SECRETS` (a JSON array): the cluster's secret.
+ * - `RAFTBEAT_DATA_DIR`: the absolute path of a directory that survives restarts and deploys.
  * - `RAFTBEAT_BIND`: the host, port or both to listen on, if they differ from the address.
  * - `RAFTBEAT_TIMEOUT_MS`: the election timeout. The default is 5000.
  *
+ * If `NODE_ENV` is `development` or `test`, all of them are optional: the node then runs alone, and keeps its
+ * store in `.raftbeat`. Anywhere else, it needs the members, and a secret for its port. `start()` then also refuses
+ * to create a store in a relative directory, or in one that holds only stores of nodes that are not members.
+ *
  * Under pm2, `start()` waits up to a minute, plus any `handoverMs` you set, for the old worker to release the
- * port and the store. A single node without `RAFTBEAT_MEMBERS` waits for `handoverMs` plus 2 s, because a file
+ * port and the store. A single node without a list of addresses waits for `handoverMs` plus 2 s, because a file
  * watcher may start it while the old process is finishing a job.
  *
  * @param options node options, which override the environment, and `http` for transport options. If you pass
  *   a `transport` instead, give it the secret yourself, as with {@link secretsFromEnv}.
- * @throws RaftError `BAD_OPTION` naming the variable or option
+ * @throws RaftError `BAD_OPTION` naming the variable or option, also if Node has misread an env file
  *
  * @example
  * ```ts
@@ -47,20 +50,16 @@ export type { EnvOptions } from './options.js';
 export function fromEnv(options: EnvOptions = {}): RaftNode {
   checkEnvOptions(options);
   const { env } = process;
+  checkEnvFile(env);
   const ignored = ignoredVariables(env);
-  const merged = mergedVariableWarnings(env);
   try {
     const settings = readSettings(env, options);
     return new EnvNode(
-      { ...settings, warnings: [...merged, ...ignored, ...settings.warnings] },
+      { ...settings, warnings: [...ignored, ...settings.warnings] },
       chooseWait(env, settings),
     );
-  } catch (thrown) {
-    if (!(thrown instanceof RaftError)) throw thrown;
-    // A member list is split at quotes and spaces, so its error can quote the secret without the assignment.
-    if (merged[0] !== undefined) throw new RaftError(thrown.code, merged[0].message);
-    const error = maskError(thrown);
-    if (ignored.length === 0) throw error;
+  } catch (error) {
+    if (!(error instanceof RaftError) || ignored.length === 0) throw error;
     // Add the warnings about ignored variables to the error message. An ignored variable is the likely cause
     // of the error, and no node exists that could emit the warnings.
     const notes = ignored.map(({ message }) => message).join('; ');
@@ -72,11 +71,12 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
  * Reads the cluster's secrets for the `secret` option of a transport on a message bus. It uses the first of
  * `RAFTBEAT_SECRETS` (a JSON array), `RAFTBEAT_SECRET` and `RAFTBEAT_SECRET_FILE` that is set.
  *
- * Pass the list unchanged. The node then warns at startup about a likely mistake in the variable, such as an
- * unexpanded reference or a stray space.
+ * Pass the list unchanged. The node then warns at startup about a likely mistake in the variable, such as
+ * leftover quotes or a stray space.
  *
- * @returns undefined if none is set. The transport then warns, and runs without a secret
- * @throws RaftError `BAD_OPTION` naming the variable, if a secret is too short or its file cannot be read
+ * @returns undefined if none is set. Outside development, the transport then refuses to start
+ * @throws RaftError `BAD_OPTION` naming the variable, if a secret is too short, its file cannot be read, or Node
+ *   has misread an env file. Outside development, also if a secret is an unexpanded variable or command
  *
  * @example
  * ```ts
@@ -90,6 +90,7 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
  * ```
  */
 export function secretsFromEnv(): readonly string[] | undefined {
+  checkEnvFile(process.env);
   const secrets = readSecrets(process.env);
   if (secrets !== undefined) SECRET_WARNINGS.set(secrets, secretVariableWarnings(process.env, secrets));
   return secrets;

@@ -23,6 +23,7 @@ const HTTP_KEYS: readonly (keyof HttpTransportOptions)[] = [
   'server',
   'tls',
   'ui',
+  'unauthenticated',
 ];
 
 /**

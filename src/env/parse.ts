@@ -3,8 +3,7 @@ import { readFileSync } from 'node:fs';
 import { checkOption, RaftError } from '../core/errors.js';
 import { checkMember, type Member } from '../core/membership.js';
 import { MAX_MS } from '../core/timing.js';
-import { type Environment, swallowedVariable } from './env-file.js';
-import { maskError } from './merged-variables.js';
+import type { Environment } from './env-file.js';
 import { secretMistake } from './mistakes.js';
 
 export type { Environment };
@@ -88,14 +87,11 @@ export function readSecrets(env: Environment): readonly string[] | undefined {
 
 /** Returns the secret variables that have a value, in order of precedence. */
 export function secretVariables(env: Environment): readonly string[] {
-  // An empty secret that swallowed the member list is still empty. That list is not secret.
-  return SECRET_VARIABLES.filter(
-    (name) => /[^\r\n]/.test(env[name] ?? '') && swallowedVariable(env[name]) !== 'RAFTBEAT_MEMBERS',
-  );
+  return SECRET_VARIABLES.filter((name) => /[^\r\n]/.test(env[name] ?? ''));
 }
 
 /**
- * Reads one secret from a file.
+ * Reads one secret from a file, without any byte order mark.
  *
  * @param name the variable or flag to name in an error
  * @throws RaftError `BAD_OPTION`
@@ -103,9 +99,9 @@ export function secretVariables(env: Environment): readonly string[] {
 export function readSecretFile(name: string, path: string): string {
   let text: string;
   try {
-    text = readFileSync(path, 'utf8');
+    text = new TextDecoder().decode(readFileSync(path));
   } catch (cause) {
-    throw maskError(new RaftError('BAD_OPTION', `${name}: ${(cause as Error).message}`, { cause }));
+    throw new RaftError('BAD_OPTION', `${name}: ${(cause as Error).message}`, { cause });
   }
   return checkSecret(name, text);
 }

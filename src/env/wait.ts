@@ -6,7 +6,7 @@ import type { Settings } from './settings.js';
 /** `pm2 reload` starts the new worker first, and stops the old worker after pm2's `listen_timeout` has passed. */
 const PM2_RELOAD_MS = 60_000;
 
-/** How long a development process may take to close its store after its handover. */
+/** How long a single process may take to close its store after its handover. */
 const CLOSE_MS = 2_000;
 
 export interface Wait {
@@ -16,7 +16,7 @@ export interface Wait {
 }
 
 /** Returns null if no earlier process is expected, so that `start()` should fail at once. */
-export function chooseWait(env: Environment, { options, warnings }: Settings): Wait | null {
+export function chooseWait(env: Environment, { options, isLocal }: Settings): Wait | null {
   const instance = env['NODE_APP_INSTANCE'];
   if (instance)
     return {
@@ -25,8 +25,7 @@ export function chooseWait(env: Environment, { options, warnings }: Settings): W
         `This is normal during pm2 reload. Otherwise, several workers have the same NODE_APP_INSTANCE (${instance}) or RAFTBEAT_ADDRESS: ` +
         'run them as one pm2 app with `instances` and set neither variable, or give each its own RAFTBEAT_ADDRESS',
     };
-  const isDevelopmentNode = warnings.some(({ code }) => code === 'NO_MEMBERS');
-  if (!isDevelopmentNode) return null;
+  if (!isLocal) return null;
   return {
     ms: (options.handoverMs ?? DEFAULT_HANDOVER_MS) + CLOSE_MS,
     advice:

@@ -6,6 +6,7 @@ import {
   checkOptionNames,
   type ResolvedRuntimeOptions,
   type RuntimeOptions,
+  refuseUnsafeDefaults,
   resolveRuntimeOptions,
 } from '../runtime/options/options.js';
 import { type GroupStore, MemoryGroupStore } from './group-store.js';
@@ -13,7 +14,7 @@ import { type GroupStore, MemoryGroupStore } from './group-store.js';
 /** Options of a `RaftHost`. `ip` and `members` identify the hosts and apply to every group. */
 export interface RaftHostOptions extends RuntimeOptions {
   /**
-   * Stores the terms and votes of all groups.
+   * Stores the terms and votes of all groups. Required, unless `NODE_ENV` is `development` or `test`.
    * @default a new MemoryGroupStore, which is empty after each restart
    */
   readonly store?: GroupStore;
@@ -52,5 +53,6 @@ export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOption
   const { leaderTimeoutMs } = shared.timing;
   const { staggerMs = leaderTimeoutMs, randomMs = leaderTimeoutMs } = options;
   const timing = resolveTiming({ ...shared.timing, staggerMs, randomMs });
+  refuseUnsafeDefaults(shared, options.store, { durable: 'FileGroupStore', memory: 'MemoryGroupStore' });
   return { ...shared, members: Membership.of(shared.members), store, balance, timing };
 }

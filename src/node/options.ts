@@ -9,6 +9,7 @@ import {
   type PresetName,
   type ResolvedRuntimeOptions,
   type RuntimeOptions,
+  refuseUnsafeDefaults,
   resolveRuntimeOptions,
 } from '../runtime/options/options.js';
 import { MemoryStore } from '../runtime/store/memory-store.js';
@@ -20,11 +21,14 @@ import type { NacosDatumStore } from './nacos/store.js';
 
 /** Options of a `RaftNode`. Individual `Timing` options override the preset. */
 export interface RaftNodeOptions extends RuntimeOptions {
-  /** Stores this node's term, vote and data. @default a new MemoryStore, which is empty after each restart */
+  /**
+   * Stores this node's term, vote and data. Required, unless `NODE_ENV` is `development` or `test`.
+   * @default a new MemoryStore, which is empty after each restart
+   */
   readonly store?: RaftStore;
   /**
-   * Stores the data shared with original Nacos peers; requires `rules: 'nacos'`. It must be as durable as
-   * `store`: a node that keeps its term but loses its data can erase the data on every other node.
+   * Stores the data shared with original Nacos peers; requires `rules: 'nacos'`. Required with a durable
+   * `store`, because a node that keeps its term but loses its data can erase the data on every other node.
    * @default none: the data is lost at each restart
    */
   readonly nacosDatums?: NacosDatumStore;
@@ -124,6 +128,12 @@ export function resolveOptions(options: RaftNodeOptions): ResolvedOptions {
   checkOption('releaseOnDisconnect', mayRelease, allowed, releaseOnDisconnect);
   const registry = resolveRegistry(options.registry, rules, store);
   const shared = resolveRuntimeOptions(options, registry !== undefined);
+  if (rules === 'nacos' && store.durable && nacosDatums === null)
+    throw new RaftError(
+      'BAD_OPTION',
+      'nacosDatums is required with the Nacos rules and a durable store, because a node that keeps its term but loses its data can erase the data on every node. Pass new NacosDatumFiles(directory) from raftbeat/nacos',
+    );
+  refuseUnsafeDefaults(shared, options.store, { durable: 'FileStore', memory: 'MemoryStore' });
   return {
     ...shared,
     store,

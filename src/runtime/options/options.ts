@@ -3,6 +3,7 @@ import { checkIp, type Member, Membership } from '../../core/membership.js';
 import { isSameNodeId } from '../../core/node-id.js';
 import { MAX_MS, resolveTiming, type Timing } from '../../core/timing.js';
 import { type Clock, systemClock } from '../clock.js';
+import { refuseOutsideDevelopment } from '../development.js';
 import type { RaftWarning } from '../health/warnings.js';
 import { ownProcess } from '../process/own-process.js';
 import type { Logger, LoggerOption, MessageLogger } from '../reporting/logger.js';
@@ -26,6 +27,8 @@ export interface RuntimeOptions extends Partial<Timing> {
    * All members, including this node. Use the same list on every node: different lists can cause split brain.
    * With a registry, the list only initializes a new cluster, and a node that joins later passes `[]`.
    * On NATS, Redis and `node:cluster`, spell each id exactly as that node's `ip` does.
+   *
+   * Required with a `transport`, unless `NODE_ENV` is `development` or `test`.
    * @default this node alone
    */
   readonly members?: readonly (string | Member)[];
@@ -81,7 +84,7 @@ export interface RuntimeOptions extends Partial<Timing> {
 export interface ResolvedRuntimeOptions
   extends Required<Omit<RuntimeOptions, keyof Timing | 'stopOnSignals'>> {
   readonly logger: Logger | undefined;
-  /** Whether a transport was given without `members`, which is probably a mistake. */
+  /** Whether a transport was given without `members`, which only development allows. */
   readonly isMemberListMissing: boolean;
   /** Problems with the options, to be emitted at startup. */
   readonly warnings: readonly RaftWarning[];
@@ -186,6 +189,28 @@ function resolveLogger(logger: LoggerOption | undefined): Logger | undefined {
     "an object with info (or log), warn and error methods, such as pino, console or Nest's Logger";
   checkOption('logger', hasMethods(logger, 'log', 'warn', 'error'), expected);
   return withFields(logger as MessageLogger);
+}
+
+/**
+ * Refuses the defaults that are safe only in development. Call it last, so that an invalid option is reported
+ * first.
+ *
+ * @param stores the class names of a durable store and a memory store, for the message
+ * @throws RaftError `BAD_OPTION`
+ */
+export function refuseUnsafeDefaults(
+  { ip, isMemberListMissing }: ResolvedRuntimeOptions,
+  store: object | undefined,
+  stores: { readonly durable: string; readonly memory: string },
+): void {
+  if (isMemberListMissing)
+    refuseOutsideDevelopment(
+      `members is required with a transport: without it, every instance would be a leader. List all nodes in members, or pass ['${ip}'] if only this one ever runs`,
+    );
+  if (store === undefined)
+    refuseOutsideDevelopment(
+      `store is required: without it, a restart loses all state, and fencing tokens can repeat. Pass a ${stores.durable} from raftbeat/file, or new ${stores.memory}() to accept that loss`,
+    );
 }
 
 function timingOf(preset: PresetName, options: Partial<Timing>): Timing {

@@ -14,109 +14,6 @@ const NODE = { RAFTBEAT_MEMBERS: '127.0.0.1:1' };
 const braced = (name: string) => `\${${name}}`;
 const warningsOf = (env: object, given = {}) => readSettings({ ...NODE, ...env }, given).warnings;
 
-/**
- * If an env file starts with a byte order mark, `node --env-file` includes the mark in the name of the first
- * variable. Returns the forms that `name` can take as a result.
- */
-const markedNames = (name: string) =>
-  ['', 'export ', 'export  ', '  ', '# billing\n', '\n# billing\n\n'].map(
-    (before) => `\uFEFF${before}${name}`,
-  );
-
-describe('a byte order mark', () => {
-  test.each(markedNames('RAFTBEAT_MEMBERS'))('is ignored in the variable name %j', (name) => {
-    const env = { [name]: '127.0.0.1:1,127.0.0.1:2', RAFTBEAT_ADDRESS: '127.0.0.1:2' };
-    expect(readSettings(env, {}).options.members).toEqual(['127.0.0.1:1', '127.0.0.1:2']);
-    expect(ignoredVariables(env)).toEqual([]);
-  });
-
-  test('if a variable is set both with and without the mark in its name, the unmarked variable is used', () => {
-    const env = {
-      '\uFEFFRAFTBEAT_MEMBERS': '127.0.0.1:2',
-      '\uFEFFRAFTBEAT_BIND': '2',
-      RAFTBEAT_BIND: '3',
-      ...NODE,
-    };
-    expect(readSettings(env, {}).options.members).toEqual(['127.0.0.1:1']);
-    expect(ignoredVariables(env)).toEqual([]);
-  });
-
-  test.each(markedNames('RAFTBEAT_DATA_DIR'))(
-    'in the variable name %j causes the variable to be ignored with a warning',
-    (name) => {
-      const env = { [name]: '/data' };
-      expect(readSettings(env, {}).options.store).toMatchObject({ path: resolve('.raftbeat/raft-local') });
-      expect(ignoredVariables(env)).toEqual([
-        {
-          code: 'UNKNOWN_OPTION',
-          message: expect.stringMatching(
-            /^ignoring RAFTBEAT_DATA_DIR because .*byte order mark.*move the store/,
-          ),
-        },
-      ]);
-    },
-  );
-
-  test.each(['RAFTBEAT_SECRET', 'NODE_ENV'])('before the variable name %s causes a warning', (name) => {
-    expect(ignoredVariables({ [`\uFEFF${name}`]: SECRET })).toEqual([
-      { code: 'UNKNOWN_OPTION', message: expect.stringMatching(`^ignoring ${name} because .*without it$`) },
-    ]);
-  });
-
-  test.each(['\uFEFF# RAFTBEAT_MEMBERS', '\uFEFF#RAFTBEAT_MEMBERS'])(
-    'does not turn the comment %j into a variable',
-    (name) => {
-      expect(readSettings({ [name]: 'a:1' }, {}).options.members).toEqual(['local']);
-      expect(ignoredVariables({ [name]: 'a:1' })).toEqual([]);
-    },
-  );
-});
-
-describe.each(['\n', '\t\n', '\t', '# billing\n', '# a\n# b\n\n', '\nexport ', 'stray text\n'])(
-  'when Node 20 puts %j before a name',
-  (before) => {
-    test('RAFTBEAT_MEMBERS is still read', () => {
-      const env = { [`${before}RAFTBEAT_MEMBERS`]: '127.0.0.1:1' };
-      expect(readSettings(env, {}).options.members).toEqual(['127.0.0.1:1']);
-      expect(ignoredVariables(env)).toEqual([]);
-    });
-
-    test.each(['RAFTBEAT_DATA_DIR', 'NODE_ENV'])('%s is ignored with a warning', (name) => {
-      const env = { [before + name]: 'production' };
-      expect(readSettings(env, {}).options.store).toMatchObject({ path: resolve('.raftbeat/raft-local') });
-      expect(ignoredVariables(env)).toEqual([
-        {
-          code: 'UNKNOWN_OPTION',
-          message: expect.stringMatching(`^ignoring ${name} because .*spaces on blank lines`),
-        },
-      ]);
-    });
-  },
-);
-
-test.each([
-  '\n# RAFTBEAT_MEMBERS',
-  '# RAFTBEAT_MEMBERS',
-  '\nRAFTBEAT_MEMBERS\n# old',
-  '\nOLD_RAFTBEAT_MEMBERS',
-  'MIIEvQ\nc2VjcmV0',
-])('the misread name %j is neither used nor reported', (name) => {
-  expect(readSettings({ [name]: 'a:1' }, {}).options.members).toEqual(['local']);
-  expect(ignoredVariables({ [name]: 'a:1' })).toEqual([]);
-});
-
-test('a byte order mark is reported even before a variable of the application', () => {
-  expect(ignoredVariables({ '\uFEFFPORT': '1' })).toMatchObject([
-    { message: expect.stringContaining('PORT') },
-  ]);
-});
-
-test.each(['\uFFFD\uFFFDR', '\uFFFD\uFFFD'])('the name %j is reported as a UTF-16 env file', (name) => {
-  expect(ignoredVariables({ [name]: '', ...NODE })).toEqual([
-    { code: 'UNKNOWN_OPTION', message: expect.stringMatching(/env file.*UTF-16.*UTF-8/) },
-  ]);
-});
-
 test('a lower-case variable causes a warning only where names are case-sensitive', () => {
   const env: Record<string, string> = { raftbeat_bind: '1' };
   const onWindows = new Proxy(env, { get: (_, name) => env[String(name).toLowerCase()] });
@@ -133,7 +30,6 @@ describe.each([
   [braced('BILLING_RAFT_SECRET'), 'an unexpanded variable'],
   ['$BILLING_RAFT_SECRET', 'an unexpanded variable'],
   ['$BILLING_RAFT_SECRET_2', 'an unexpanded variable'],
-  [`\uFEFF${SECRET}`, 'a byte order mark'],
   [Buffer.from(`\uFEFF${SECRET}`, 'utf16le').toString(), 'UTF-16 encoding'],
   [`"${SECRET}"`, 'surrounding quotes'],
   [`'${SECRET}'\r`, 'surrounding quotes'],
@@ -163,6 +59,20 @@ describe.each([
     writeFileSync(join(directory, 'secret'), `${secret}\n`);
     expectWarning({ RAFTBEAT_SECRET_FILE: join(directory, 'secret') }, 'RAFTBEAT_SECRET_FILE');
   });
+});
+
+test('a byte order mark in a secret file makes no difference', async () => {
+  const [directory, remove] = await makeDirectory();
+  cleanups.push(remove);
+  const env = { RAFTBEAT_SECRET_FILE: join(directory, 'secret') };
+  writeFileSync(env.RAFTBEAT_SECRET_FILE, `\uFEFF${SECRET}\r\n`);
+  expect([readSecrets(env), warningsOf(env)]).toEqual([[SECRET], []]);
+});
+
+test('a byte order mark in a variable is part of the secret, with a warning', () => {
+  const env = { RAFTBEAT_SECRETS: `["\\ufeff${SECRET}"]` };
+  expect(readSecrets(env)).toEqual([`\uFEFF${SECRET}`]);
+  expect(warningsOf(env)).toMatchObject([{ message: expect.stringContaining('has a byte order mark') }]);
 });
 
 test.each([
@@ -213,6 +123,16 @@ test('fromEnv warns if the store is inside the Next.js build output', () => {
     { code: 'SUSPICIOUS_VALUE', message: expect.stringMatching(/next build erases.*RAFTBEAT_DATA_DIR/) },
   ]);
 });
+
+// pm2's workers share one directory, and a restart with stale variables repeats the warning after a move.
+test.each(['$HOME/data', '.next/data'])(
+  'the warning about the data directory %s says to stop every node, and never to overwrite a store',
+  (RAFTBEAT_DATA_DIR) => {
+    expect(warningsOf({ RAFTBEAT_DATA_DIR })[0]?.message).toMatch(
+      /stop every node that uses this directory, move .*already has a store, change only the variable/,
+    );
+  },
+);
 
 test('an environment variable is not checked if an option overrides it', () => {
   const env = { RAFTBEAT_DATA_DIR: '$HOME', RAFTBEAT_SECRET: `"${SECRET}"` };

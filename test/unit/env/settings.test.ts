@@ -2,7 +2,7 @@ import { homedir, hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { MemoryNetwork, MemoryStore } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
-import { expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { resolveBind } from '../../../src/env/address.js';
 import { readSettings } from '../../../src/env/settings.js';
 import { ignoredVariables } from '../../../src/env/variables.js';
@@ -11,6 +11,8 @@ import { resolveOptions } from '../../../src/node/options.js';
 const RAFTBEAT_SECRET = 'a secret of some length';
 const CLUSTER = { RAFTBEAT_MEMBERS: 'a:1,b:1,c:1', RAFTBEAT_ADDRESS: 'b:1', RAFTBEAT_SECRET };
 const read = (env: object, given = {}) => resolveOptions(readSettings({ ...env }, given).options);
+
+afterEach(() => void vi.unstubAllEnvs());
 
 test('fromEnv defaults to HTTP, a file store, a 5 s timeout and graceful shutdown', () => {
   expect(read({ ...CLUSTER, RAFTBEAT_TIMEOUT_MS: '' }, { preset: undefined })).toMatchObject({
@@ -51,22 +53,20 @@ test('the `leaderTimeoutMs` option overrides RAFTBEAT_TIMEOUT_MS', () => {
 });
 
 test.each([
-  [{}, {}],
-  [{ NODE_ENV: 'preproduction' }, {}],
-  [{ NODE_ENV: 'production-like' }, {}],
-  [{}, { registry: true }],
-])(
-  'without members, fromEnv creates a single node and warns (environment: %j, options: %j)',
-  (env, given) => {
-    const { options, warnings } = readSettings(env, given);
-    expect([options.members, warnings.map(({ code }) => code)]).toEqual([['local'], ['NO_MEMBERS']]);
-  },
-);
+  ['development', {}],
+  ['test', {}],
+  ['test', { registry: true }],
+])('without members, fromEnv creates a single node and warns (NODE_ENV: %s, options: %j)', (name, given) => {
+  vi.stubEnv('NODE_ENV', name);
+  const { options, warnings } = readSettings({}, given);
+  expect([options.members, warnings.map(({ code }) => code)]).toEqual([['local'], ['NO_MEMBERS']]);
+});
 
 test('the warning and the error about missing members say how to load a .env file', () => {
   const remedy = /process\.env.*--env-file=\.env/;
   expect(readSettings({}, {}).warnings[0]?.message).toMatch(remedy);
-  expect(() => readSettings({ NODE_ENV: 'production' }, {})).toThrow(remedy);
+  vi.stubEnv('NODE_ENV', undefined);
+  expect(() => readSettings({}, {})).toThrow(remedy);
 });
 
 test.each([{ ip: 'laptop' }, { ip: 'laptop', members: ['laptop'] }])(
@@ -122,11 +122,10 @@ test.each([
 });
 
 test.each([
-  ['RAFTBEAT_MEMBERS', { NODE_ENV: 'production' }],
-  ['RAFTBEAT_MEMBERS', { NODE_ENV: '"production"' }],
   ['RAFTBEAT_MEMBERS', { RAFTBEAT_MEMBERS: '[{}]' }],
   ['RAFTBEAT_ADDRESS', { RAFTBEAT_ADDRESS: 'billing' }],
-  ['RAFTBEAT_MEMBERS', { NODE_ENV: 'production ', RAFTBEAT_MEMBERS: '[]' }],
+  ['RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_MEMBERS: 'b:1,local' }],
+  ['RAFTBEAT_ADDRESS is set', { ...CLUSTER, RAFTBEAT_MEMBERS: 'local' }],
   ['RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_MEMBERS: 'a,b:1' }],
   ['RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_MEMBERS: 'b:1,B:1' }],
   ['RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_MEMBERS: 'b:1,$(PEER):1' }],
@@ -159,7 +158,8 @@ test('a node needs RAFTBEAT_ADDRESS to join a running cluster that has the regis
 });
 
 test('with the registry enabled, a node joins a running cluster as an observer if the member list is []', () => {
-  const env = { ...CLUSTER, NODE_ENV: 'production', RAFTBEAT_MEMBERS: '[]' };
+  vi.stubEnv('NODE_ENV', 'production');
+  const env = { ...CLUSTER, RAFTBEAT_MEMBERS: '[]' };
   expect(read(env, { registry: true }).members).toEqual([{ ip: 'b:1', observer: true }]);
 });
 

@@ -1,0 +1,109 @@
+// The store of `fromEnv`: where it is, and where a new one may be created.
+import { lstat, readdir, readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { dirname, isAbsolute, join } from 'node:path';
+import type { RaftError } from '../core/errors.js';
+import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
+import { refuseOutsideDevelopment } from '../runtime/development.js';
+import { errorField } from '../runtime/errors.js';
+import type { Stored } from '../runtime/store/store.js';
+import { FileStore } from '../stores/file/file.js';
+import { decode } from '../stores/file/state-file.js';
+import type { Environment } from './parse.js';
+import { readVariable } from './variables.js';
+
+const DEFAULT_DIRECTORY = '.raftbeat';
+const PREFIX = 'raft-';
+/** A state file is smaller than this. The limit keeps a snapshot or an archive from being read. */
+const MAX_STATE_BYTES = 16 * 1024;
+
+const PM2_REMEDY =
+  '. Under pm2, apply the change with "pm2 restart ecosystem.config.cjs", because starting the app by its name keeps the old variables';
+
+export function readDataDirectory(env: Environment): string {
+  const directory = readVariable(env, 'RAFTBEAT_DATA_DIR') ?? DEFAULT_DIRECTORY;
+  // Expand `~` here, because a value from a .env file or a systemd unit does not pass through a shell.
+  return directory.replace(/^~(?=$|[/\\])/, () => homedir());
+}
+
+interface Placement {
+  readonly env: Environment;
+  /** As it was configured, so it can be relative. */
+  readonly directory: string;
+  readonly ip: string;
+  /** The configured ids. Empty for a node that joins a running cluster. */
+  readonly members: readonly string[];
+}
+
+/**
+ * A file store that, outside development, is not created where its absence is probably a mistake. The errors
+ * never advise moving files: after a restart with stale variables, a second move would overwrite the real store.
+ */
+export class EnvStore extends FileStore {
+  readonly #placement: Placement;
+
+  constructor(placement: Placement) {
+    super(join(placement.directory, fileNameOf(placement.ip)));
+    this.#placement = placement;
+  }
+
+  /** @throws RaftError `BAD_OPTION` before anything is written, or an error of `FileStore` */
+  override async open(ip: string, lost?: (error: RaftError) => void): Promise<Stored | null> {
+    const problem = (await isMissing(this.path)) ? await this.#whyNotHere() : null;
+    if (problem !== null)
+      refuseOutsideDevelopment(problem + (this.#placement.env['NODE_APP_INSTANCE'] ? PM2_REMEDY : ''));
+    return super.open(ip, lost);
+  }
+
+  async #whyNotHere(): Promise<string | null> {
+    const { directory, ip, members } = this.#placement;
+    const absolute = dirname(this.path);
+    const missing = `"${absolute}" has no store for "${ip}"`;
+    // A joining node knows no members, and cannot start a cluster of its own.
+    const owners = members.length === 0 ? [] : await ownersIn(absolute);
+    if (owners.length > 0 && !owners.some((owner) => members.some((id) => isSameNodeId(id, owner))))
+      return (
+        `${missing}, only for ids that are not members: "${owners.join('", "')}". A changed port or name would start an empty cluster. ` +
+        'Restore the old ids in RAFTBEAT_MEMBERS. If this node is meant to start empty, set RAFTBEAT_DATA_DIR to the absolute path of a new directory'
+      );
+    if (isAbsolute(directory)) return null;
+    return (
+      `RAFTBEAT_DATA_DIR must be an absolute path: ${missing}, and a new release folder or container would lose one that is created there. ` +
+      "Set it to the directory that has this node's store or, if the node has none, to a directory that deploys keep"
+    );
+  }
+}
+
+/**
+ * The file is named after the node, so that pm2 workers can share a directory. Changing the naming scheme would
+ * orphan existing stores.
+ */
+function fileNameOf(ip: string): string {
+  return PREFIX + nodeIdKey(ip).replace(/[^\p{L}\d.-]/gu, '_');
+}
+
+/** Any other error is left for the store to report. */
+function isMissing(path: string): Promise<boolean> {
+  return lstat(path).then(
+    () => false,
+    (error: unknown) => errorField(error, 'code') === 'ENOENT',
+  );
+}
+
+/** Returns the ids of the nodes that `fromEnv` has given a store in `directory`. */
+async function ownersIn(directory: string): Promise<readonly string[]> {
+  const owners: string[] = [];
+  for (const name of (await readdir(directory).catch(() => [])).sort()) {
+    const owner = name.startsWith(PREFIX) ? await ownerOf(join(directory, name)).catch(() => null) : null;
+    // Under any other name, the file is a copy or an unfinished write.
+    if (owner !== null && fileNameOf(owner).normalize() === name.normalize()) owners.push(owner);
+  }
+  return owners;
+}
+
+async function ownerOf(path: string): Promise<string | null> {
+  const stats = await lstat(path);
+  return stats.isFile() && stats.size <= MAX_STATE_BYTES
+    ? decode(await readFile(path, 'utf8'), path).ip
+    : null;
+}

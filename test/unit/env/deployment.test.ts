@@ -1,0 +1,189 @@
+import { copyFileSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { MemoryNetwork } from 'raftbeat';
+import { type EnvOptions, fromEnv } from 'raftbeat/env';
+import { FileStore } from 'raftbeat/file';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { cleanups } from '../../support/cleanups.js';
+import { makeDirectory } from '../../support/temp-directory.js';
+
+const LAST = /\. For local development, set NODE_ENV=development$/;
+
+/** The working directory. */
+let release: string;
+
+beforeEach(async () => {
+  const [folder, remove] = await makeDirectory();
+  cleanups.push(remove);
+  release = folder;
+  vi.spyOn(process, 'cwd').mockReturnValue(folder);
+});
+
+afterEach(() => {
+  vi.unstubAllEnvs();
+  vi.restoreAllMocks();
+});
+
+/** Leaves a store with term 7, as an earlier run of the node `ip` would. */
+async function leaveStore(directory: string, ip: string): Promise<void> {
+  const store = new FileStore(join(release, directory, `raft-${ip.replace(':', '_')}`));
+  await store.open(ip);
+  await store.save({ term: 7, voteFor: ip, promisedMs: 0 });
+  await store.close();
+}
+
+/** Starts and stops the node `a:1`. Returns its term and warnings, or the message of its refusal. */
+async function run(directory: string | undefined, options: EnvOptions = {}) {
+  vi.stubEnv('RAFTBEAT_DATA_DIR', directory);
+  const transport = new MemoryNetwork().transport();
+  const listen = vi.spyOn(transport, 'start');
+  const raft = fromEnv({
+    ip: 'a:1',
+    members: ['a:1', 'b:1', 'c:1'],
+    transport,
+    stopOnSignals: false,
+    ...options,
+  });
+  const warnings: string[] = [];
+  raft.on('warning', ({ code }) => warnings.push(code));
+  const files = () => readdirSync(release, { recursive: true });
+  const before = files();
+  try {
+    await raft.start();
+  } catch (error) {
+    expect(error).toMatchObject({ code: 'BAD_OPTION', message: expect.stringMatching(LAST) });
+    expect([files(), listen.mock.calls]).toEqual([before, []]);
+    return (error as Error).message;
+  }
+  const { term } = raft;
+  await raft.stop();
+  return { term, warnings };
+}
+
+const NEW = { term: 0, warnings: ['EMPTY_STORE'] };
+const FOUND = { term: 7, warnings: [] };
+
+describe.each([undefined, 'production', 'staging'])('with NODE_ENV=%s', (name) => {
+  beforeEach(() => void vi.stubEnv('NODE_ENV', name));
+
+  test.each([
+    [undefined, {}],
+    ['', {}],
+    ['[]', {}],
+    [undefined, { registry: true }],
+    [undefined, { ip: 'laptop' }],
+  ])('the member list %j is refused (options: %j)', (list, options) => {
+    vi.stubEnv('RAFTBEAT_MEMBERS', list);
+    expect(() => fromEnv(options)).toThrow(/^RAFTBEAT_MEMBERS is required.*"local".*NODE_ENV=development$/);
+  });
+
+  test('RAFTBEAT_MEMBERS=local leads without a port or a secret, and keeps the store of a development node', async () => {
+    await leaveStore('data', 'local');
+    vi.stubEnv('RAFTBEAT_MEMBERS', 'local').stubEnv('RAFTBEAT_DATA_DIR', join(release, 'data'));
+    const raft = fromEnv({ stopOnSignals: false });
+    cleanups.push(() => raft.stop());
+    const warn = vi.fn();
+    raft.on('warning', warn);
+    expect(await raft.elect()).toMatchObject({ fencingToken: 8 });
+    expect([raft.ip, warn.mock.calls]).toEqual(['local', []]);
+  });
+
+  test.each([undefined, '', 'data', './data'])(
+    'no store is created in the directory %j',
+    async (directory) => {
+      const message = await run(directory);
+      expect(message).toMatch(
+        /^RAFTBEAT_DATA_DIR must be an absolute path.*the directory that has this node's store/,
+      );
+      expect(message).toContain(`"${join(release, directory || '.raftbeat')}" has no store for "a:1"`);
+      expect(message).not.toMatch(/move|pm2/);
+    },
+  );
+
+  test.each([undefined, 'data'])('a node finds its store in the directory %j', async (directory) => {
+    await leaveStore(directory ?? '.raftbeat', 'a:1');
+    expect(await run(directory)).toEqual(FOUND);
+  });
+
+  test('a store is created in an absolute directory', async () => {
+    expect(await run(join(release, 'new', 'data'))).toEqual(NEW);
+  });
+
+  test('a changed port is refused', async () => {
+    await leaveStore('data', 'a:2');
+    await leaveStore('data', 'b:2');
+    const message = await run(join(release, 'data'));
+    expect(message).toMatch(
+      /no store for "a:1", only for ids that are not members: "a:2", "b:2"\. .*Restore/,
+    );
+    expect(message).not.toContain('move');
+  });
+});
+
+describe('outside development', () => {
+  let data: string;
+
+  beforeEach(() => {
+    vi.stubEnv('NODE_ENV', undefined);
+    data = join(release, 'data');
+  });
+
+  test('a worker that lost its store rejoins beside the stores of other members', async () => {
+    await leaveStore('data', 'b:1');
+    await leaveStore('data', 'removed:1');
+    expect(await run(data, { members: ['a:1', 'B:1', 'c:1'] })).toEqual(NEW);
+  });
+
+  test('such a worker needs the absolute path of that directory', async () => {
+    await leaveStore('data', 'b:1');
+    expect(await run('data')).toMatch(/^RAFTBEAT_DATA_DIR must be an absolute path/);
+  });
+
+  test('a joining node shares a directory with members that it does not know yet', async () => {
+    await leaveStore('data', 'b:1');
+    expect(await run(data, { members: [], registry: true })).toEqual(NEW);
+  });
+
+  test("a node finds its store beside another cluster's", async () => {
+    await leaveStore('data', 'a:1');
+    await leaveStore('data', 'other:1');
+    expect(await run(data)).toEqual(FOUND);
+  });
+
+  test('a changed port is named even in a relative directory', async () => {
+    await leaveStore('.raftbeat', 'a:2');
+    expect(await run(undefined)).toContain('not members: "a:2"');
+  });
+
+  test('copies, unfinished writes and unrelated files do not count as stores', async () => {
+    await leaveStore('data', 'other:1');
+    copyFileSync(join(data, 'raft-other_1'), join(data, 'raft-other_1.tmp'));
+    renameSync(join(data, 'raft-other_1'), join(data, 'raft-other_1.old'));
+    writeFileSync(join(data, 'raft-notes'), 'text');
+    mkdirSync(join(data, 'raft-damaged'));
+    expect(await run(data)).toEqual(NEW);
+  });
+
+  test('under pm2, the error says how to apply the new variable', async () => {
+    vi.stubEnv('NODE_APP_INSTANCE', '0');
+    expect(await run('data')).toContain('"pm2 restart ecosystem.config.cjs"');
+  });
+
+  test("the caller's own store may have a relative path", async () => {
+    expect(await run(undefined, { store: new FileStore('store') })).toEqual(NEW);
+  });
+
+  test('a path that cannot be read is reported as a failure of the store', async () => {
+    writeFileSync(data, 'a file');
+    vi.stubEnv('RAFTBEAT_MEMBERS', 'local').stubEnv('RAFTBEAT_DATA_DIR', data);
+    await expect(fromEnv({ stopOnSignals: false }).start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
+  });
+});
+
+describe.each(['development', 'test'])('with NODE_ENV=%s', (name) => {
+  test("a store is created in the default directory, even beside a non-member's", async () => {
+    vi.stubEnv('NODE_ENV', name);
+    await leaveStore('.raftbeat', 'local');
+    expect(await run(undefined)).toEqual(NEW);
+  });
+});
