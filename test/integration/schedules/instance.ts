@@ -35,7 +35,7 @@ setInterval(() => {
 
 await schedule(
   raft,
-  { name: 'tick', cron: '* * * * * *', catchUp: 1_000, maxAttempts: 9, record },
+  { name: 'tick', cron: '* * * * * *', catchUp: 1_000, maxAttempts: 9, record, runLeaseMs: 0 },
   async ({ scheduledAt, attempt }) => {
     const tick = scheduledAt.getTime();
     log('started', tick, attempt, lastRun()?.startedAtMs);

@@ -1,5 +1,5 @@
-// One instance of a service with a single scheduled run, which lasts until a file appears. The schedule uses
-// the default options.
+// One instance of a service with a single scheduled run, which lasts until a file appears. The schedule has
+// no run lease, so a deploy interrupts that run.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -16,7 +16,7 @@ setInterval(() => {
     console.log(`recorded attempt ${run.attempt} with ${raft.metrics().health.jobFaults.length} faults`);
 }, 100).unref();
 
-await schedule(raft, { name: 'report', cron, timeZone: 'UTC', record }, async ({ attempt, signal }) => {
+await schedule(raft, { name: 'report', cron, record, runLeaseMs: 0 }, async ({ attempt, signal }) => {
   console.log(`started attempt ${attempt}`);
   while (!existsSync(join(directory, 'finish'))) await sleep(50, undefined, { signal });
   console.log(`finished attempt ${attempt}`);

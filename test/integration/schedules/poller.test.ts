@@ -1,4 +1,4 @@
-// A 20-minute run and a poller share the leader, on virtual time with the default election timeout.
+// A 20-minute run without a run lease and a poller share the leader, on virtual time with the default election timeout.
 import { describe, expect, test } from 'vitest';
 import { addPoller } from '../../support/schedules/poller.js';
 import { type Instance, KINDS, type Kind, Service } from '../../support/schedules/service.js';
@@ -10,7 +10,9 @@ async function night(kind: Kind, isBroken: (service: Service, instance: Instance
   const service = new Service(kind, { leaderTimeoutMs: 5_000 });
   await service.runTo(30);
   addPoller(service, (instance) => isBroken(service, instance), { intervalMs: 5_000 });
-  service.add({ cron: '14 22 * * *' }, ({ signal }, instance) => instance.work(20 * MINUTE, signal));
+  service.add({ cron: '14 22 * * *', runLeaseMs: 0 }, ({ signal }, instance) =>
+    instance.work(20 * MINUTE, signal),
+  );
   return service;
 }
 

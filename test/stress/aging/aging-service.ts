@@ -42,7 +42,7 @@ export class AgingService {
   constructor(kind: Kind, leaderTimeoutMs: number, cron: string) {
     disableSourceMaps();
     this.service = new Service(kind, { leaderTimeoutMs, lease: this.#lease, registryLimits: REGISTRY });
-    const runLeaseMs = this.service.usesRecord ? 10 * leaderTimeoutMs : 0;
+    const runLeaseMs = this.service.usesRecord ? 10 * leaderTimeoutMs : undefined;
     this.#schedule = { cron, runLeaseMs, retryDelaysMs: [RUN_MS], timeoutMs: 20 * leaderTimeoutMs };
     for (const instance of this.service.instances) this.#register(instance);
   }

@@ -26,7 +26,7 @@ const NAMES = 'abc';
  * |---|---|
  * | `jobs JOB...` | Registers jobs, which are retried, on every instance |
  * | `jobs-without-retry JOB...` | Registers jobs whose rejection the application catches |
- * | `schedule TIME` | Registers a schedule that is due at 40 s and every minute, and whose runs take that long |
+ * | `schedule TIME` | Registers a schedule without a run lease that is due at 40 s and every minute, and whose runs take that long |
  * | `break JOB WHO...` | Makes the job fail |
  * | `break-slowly JOB TIME WHO...` | Makes each attempt fail after that time |
  * | `fail-once JOB WHO...` | Makes the job throw one error |
@@ -72,7 +72,9 @@ export class Story {
         for (const name of words) this.#addJob(name, command === 'jobs');
         return;
       case 'schedule':
-        this.#service.add({ cron: '* * * * *' }, ({ signal }, on) => on.work(Number(first) * L, signal));
+        this.#service.add({ cron: '* * * * *', runLeaseMs: 0 }, ({ signal }, on) =>
+          on.work(Number(first) * L, signal),
+        );
         return;
       case 'break':
         for (const one of this.#select(rest)) this.#job(first).brokenOn.set(one, 0);
