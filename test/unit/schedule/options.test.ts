@@ -108,7 +108,7 @@ test.each<[string, (node: never) => Promise<void>]>([
 test('schedule() on a replica requires the `record` option, and the error does not suggest the registry', async () => {
   const replica = new Replica({ label: A, record: new MemoryRecord(), clock: new World().host() });
   await expect(schedule(replica, { name: 'report', cron: '@daily' }, () => {})).rejects.toThrow(
-    /-schedules`\)\. If you use startJobs, call jobs\.schedule\(\) instead$/,
+    /-schedules`, .*\)\. If you use startJobs, call jobs\.schedule\(\) instead$/,
   );
 });
 
