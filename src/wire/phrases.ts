@@ -13,7 +13,7 @@ export const NO_LEADER = 'There is no leader';
 
 /** Matches the sentences of such a text that come before the cause. */
 export const PREAMBLE: RegExp =
-  /^(There is no leader in|An event loop delay|\S+ is handing over|It is waiting for) /;
+  /^(There is no leader in|No peer answers,|An event loop delay|\S+ is handing over|It is waiting for) /;
 
 /** Matches the sentences that tell the operator what to do. */
 export const NEXT_STEP: RegExp = /^(Start|Call|If this persists)\b/;

@@ -7,6 +7,9 @@ import { describeHandover } from './waits.js';
 import { supersededText } from './warnings.js';
 
 const SEE_MEMBER = 'If the cluster has no leader, see the health of a member';
+const NO_PEER_ANSWERS = 'No peer answers, so this node may be the one that is cut off';
+const RECOVER_ONLY_ONE =
+  'Nodes that cannot reach each other may advise different recoveries, but only one node may ever be recovered, or there will be two clusters';
 
 interface Diagnosis {
   readonly cause: string;
@@ -71,7 +74,7 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   const noQuorum = `No quorum: ${available.length} of ${voters.length} voters can vote, and an election needs ${quorum}`;
   if (voters.length - nonVoting.filter(({ noVote }) => noVote === 'lostData').length < quorum)
     return { cause: noQuorum, advice: adviseRecovery('No election can succeed:', view, votes) };
-  if (available.length < quorum) return { cause: noQuorum, advice: adviseRestart(view, votes) };
+  if (available.length < quorum) return diagnoseNoQuorum(noQuorum, view, votes);
   if (!available.some((voter) => canWin(voter, votes))) return diagnoseCandidates(view, votes);
   return {
     cause: 'An election is pending',
@@ -148,20 +151,25 @@ function adviseStart(voters: readonly MemberStatus[]): readonly string[] {
   return down.length === 0 ? [] : [`Start or reconnect ${down.join(', ')}`];
 }
 
-function adviseRestart(view: ClusterView, votes: Votes): readonly string[] {
+function diagnoseNoQuorum(cause: string, view: ClusterView, votes: Votes): Diagnosis {
   const { voters } = votes;
   // Do not advise a restart if this node's event loop is slow, because requests can then time out even though
   // every peer is running.
-  if (view.self.eventLoopDelay && voters.some(({ problem }) => problem?.code === 'TIMEOUT')) return [];
+  if (view.self.eventLoopDelay && voters.some(({ problem }) => problem?.code === 'TIMEOUT'))
+    return { cause, advice: [] };
   const start = adviseStart(voters);
   // Suggest `bootstrap` only if the cluster may be new. If the cluster already exists, `bootstrap` could
   // create a second cluster.
   const mayBeNew =
     !hasData(view.self) && voters.every((voter) => voter.noVote === 'emptyStore' || isUnreachable(voter));
-  if (mayBeNew) return [...start, describeFirstStart(view.isHost)];
-  return start.length === 0
-    ? []
-    : [...start, ...adviseRecovery('If a quorum is permanently lost,', view, votes)];
+  if (mayBeNew) return { cause, advice: [...start, describeFirstStart(view.isHost)] };
+  const recovery = start.length === 0 ? [] : adviseRecovery('If a quorum is permanently lost,', view, votes);
+  if (recovery.length === 0) return { cause, advice: start };
+  // If the transport's medium is down, every node gets here, and names itself as the one to recover.
+  return {
+    cause: view.peers.every(isUnreachable) ? `${NO_PEER_ANSWERS}. ${cause}` : cause,
+    advice: [...start, RECOVER_ONLY_ONE, ...recovery],
+  };
 }
 
 /** Recovery would destroy a working cluster that this node merely cannot hear. */

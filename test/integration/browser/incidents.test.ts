@@ -102,7 +102,7 @@ test('without a quorum, shows the cause and the next step, and folds recovery aw
   const { page } = await open(handlerOf(survivor));
   await until(page, '#leader', 'No leader');
   expect(await texts(page, '#health, #next-step')).toEqual([
-    'No quorum: 1 of 3 voters can vote, and an election needs 2.',
+    'No peer answers, so this node may be the one that is cut off. No quorum: 1 of 3 voters can vote, and an election needs 2.',
     expect.stringMatching(/^Start or reconnect \S+, \S+$/),
   ]);
   expect(await page.innerText('body')).not.toContain('raftbeat recover');

@@ -44,7 +44,7 @@ describe('a health text is recognized', () => {
   test('from a node without a quorum', async () => {
     const text = await healthOfLoneNode({ registry: true });
     expect(summarizeNoLeader(text)).toMatchObject({
-      cause: expect.stringMatching(/^No quorum[^.]*\.$/),
+      cause: expect.stringMatching(/^No peer answers, [^.]*\. No quorum[^.]*\.$/),
       nextStep: `Start or reconnect ${B}, ${C}.`,
     });
     expect(sentencesMatching(NEXT_STEP, text)).toHaveLength(1);

@@ -241,6 +241,20 @@ describe('when there is no leader, the health report', () => {
     expect(health.text.includes('raftbeat recover')).toBe(suggestsRecovery);
   });
 
+  test('says before anything else that a node that no peer answers may itself be cut off', () => {
+    expect(
+      assess({ role: 'leaderless', headline: 'There is no leader', peers: [down('b'), down('c')] }).text,
+    ).toMatch(
+      /^There is no leader\. No peer answers, so this node may be the one that is cut off\. No quorum.*only one node may ever be recovered.*`raftbeat recover a/,
+    );
+  });
+
+  test('says on each side of a partition that only one node may be recovered', () => {
+    const { text } = assess({ role: 'leaderless', peers: [up('b'), down('c'), down('d')] });
+    expect(text).toMatch(/only one node may ever be recovered.*`raftbeat recover a/);
+    expect(text).not.toContain('cut off');
+  });
+
   const ADD =
     'start it, start the others with empty stores and `members: []`, and add them with `raftbeat members`';
   const UNDO =
