@@ -45,7 +45,7 @@ export interface RaftWarning {
    *   Or a bus accepts unsigned messages, although its options or the environment mention a secret.
    * - `NO_LEADER`: there has been no leader for five election timeouts, or a new cluster has waited for a
    *   node for about one. The message says why and what to do, and repeats with backoff.
-   * - `NO_MEMBERS`: there is a transport but no member list, so this node is a cluster of its own.
+   * - `NO_MEMBERS`: in development, there is no member list, so this node is a cluster of its own.
    * - `OUTDATED_DEPENDENCY`: the installed version of `ws` lacks memory limits that `WebSocketTransport`
    *   relies on.
    * - `RECONNECT_FAILED`: a `Replica` cannot open a new connection to its record, and keeps using its old one.
@@ -79,9 +79,8 @@ export interface RaftWarning {
    * - `STRANGER`: a node that is not in the member list is sending requests, or another elector holds a
    *   replica's Kubernetes Lease.
    * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an
-   *   unexpanded variable. Or the member list looks incomplete, or `runLeaseMs` is below two election timeouts.
-   *   Or a transport, dashboard or metrics exporter is probably set up incorrectly. Or, in production,
-   *   `RAFTBEAT_DATA_DIR` is not set and the store is empty.
+   *   unexpanded variable. Or `runLeaseMs` is below two election timeouts.
+   *   Or a transport, dashboard or metrics exporter is probably set up incorrectly.
    * - `THREAD_POOL_DELAY`: tasks wait so long in Node's thread pool that the saves of a durable store endanger
    *   elections. The warning appears at most once a minute.
    * - `UNKNOWN_OPTION`: a member field, an environment variable or a schedule's option is ignored,

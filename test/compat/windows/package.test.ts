@@ -79,10 +79,10 @@ describe.skipIf(node === '')('the packed package on Node for Windows', () => {
     expect(service.output()).not.toContain('ignoring');
   });
 
-  test('a UTF-16 env file causes a warning', async () => {
+  test('a UTF-16 env file is rejected', async () => {
     writeFileSync(join(project.root, '.env'), '\uFEFFRAFTBEAT_DATA_DIR=data\r\n', 'utf16le');
     const service = wine.start([node, '--env-file=.env', 'service.mjs', 'SIGHUP'], LOCAL);
-    await service.ended;
+    expect(await service.ended).toBe(1);
     expect(service.output()).toContain('UTF-16');
   });
 });

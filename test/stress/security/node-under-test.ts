@@ -1,8 +1,23 @@
-import { RaftNode, type RaftNodeOptions, type RaftStore, type StoredState, type Transport } from 'raftbeat';
+import {
+  type NacosDatumStore,
+  RaftNode,
+  type RaftNodeOptions,
+  type RaftStore,
+  type StoredState,
+  type Transport,
+} from 'raftbeat';
 import { cleanups } from '../../support/transports/http.js';
 
 /** The other members, which are never started. */
 export const OTHERS = ['m:1', 'n:1'] as const;
+
+/** The Nacos rules require a datum store beside a durable store. */
+const NO_DATUMS: NacosDatumStore = {
+  open: async () => [],
+  write: async () => {},
+  remove: async () => {},
+  close: async () => {},
+};
 
 /**
  * Starts a node for one test. The node's wait before its first election lasts longer than the test, so only
@@ -32,6 +47,7 @@ export async function startNodeUnderTest(
     store,
     leaderTimeoutMs: 3_600_000,
     random: () => 0.9,
+    ...(options.rules === 'nacos' && { nacosDatums: NO_DATUMS }),
     ...options,
   });
   const events: string[] = [];

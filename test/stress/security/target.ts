@@ -1,7 +1,7 @@
 // Runs a node in its own process, and reports the CPU time and memory that it spends on each input.
 //   node --import tsx target.ts TRANSPORT
 import { openSync, readSync } from 'node:fs';
-import { RaftNode, type RaftStore } from 'raftbeat';
+import { MemoryGroupStore, type NacosDatumStore, RaftNode, type RaftStore } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { HttpTransport } from 'raftbeat/http';
 import { NacosTransport } from 'raftbeat/nacos';
@@ -42,6 +42,13 @@ const store: RaftStore = {
   fold: () => {},
   close: async () => {},
 };
+const nacosDatums: NacosDatumStore = {
+  open: async () => [],
+  write: async () => {},
+  remove: async () => {},
+  close: async () => {},
+};
+
 const ip = await freeAddress();
 const shared = {
   ip,
@@ -49,8 +56,11 @@ const shared = {
   transport: new TRANSPORTS[name](),
   leaderTimeoutMs: 3_600_000,
 };
-const data = name === 'nacos' ? ({ rules: 'nacos' } as const) : { registry: true };
-await (name === 'host' ? new RaftHost(shared) : new RaftNode({ ...shared, ...data, store })).start();
+const data = name === 'nacos' ? ({ rules: 'nacos', nacosDatums } as const) : { registry: true };
+await (name === 'host'
+  ? new RaftHost({ ...shared, store: new MemoryGroupStore() })
+  : new RaftNode({ ...shared, ...data, store })
+).start();
 
 const schedstat = openSync(`/proc/self/task/${process.pid}/schedstat`, 'r');
 const buffer = Buffer.alloc(64);
