@@ -14,7 +14,9 @@ process.once('SIGTERM', async () => {
   console.log('stopped');
 });
 await raft.start();
-void schedule(raft, { name: 'report', cron: '* * * * * *', record: records.open(`${name}-schedules`) }, () =>
+const record = records.open(`${name}-schedules`);
+// With a run lease, stop() would keep trying to store a result on a silent server.
+void schedule(raft, { name: 'report', cron: '* * * * * *', record, runLeaseMs: 0 }, () =>
   console.log('running the job'),
 );
 console.log('started');

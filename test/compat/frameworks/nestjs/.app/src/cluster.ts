@@ -49,7 +49,8 @@ function useFactory({ pool }: Db): RaftbeatOptions {
   return {
     elector: (shared) =>
       new Replica({ ...shared, ...TIMING, record: inPostgres(pool, 'billing', { schema: 'public' }) }),
-    schedules: { record: inPostgres(pool, 'billing-schedules', { schema: 'public' }) },
+    // With a run lease, the killed run would block its schedule's next run.
+    schedules: { record: inPostgres(pool, 'billing-schedules', { schema: 'public' }), runLeaseMs: 0 },
   };
 }
 
