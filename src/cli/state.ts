@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { nodeIdKey } from '../core/node-id.js';
 import { type Agreement, agreementOf, type Finding, findingOf } from '../runtime/gate/agreement.js';
@@ -59,7 +58,7 @@ Exit codes: 0: all members respond and agree on one leader, or the flag's condit
       return values.local ? given : [...given, ...(await queryOthers(addresses, given, clientOptions))];
     };
     const { findings, ...agreement } = values.voters
-      ? await judgeVoters({ queryAll, delay, isStrict: values.strict, adviceIfSilent: PASS_URL })
+      ? await judgeVoters({ queryAll, isStrict: values.strict, adviceIfSilent: PASS_URL })
       : await queryAll().then((found) => ({ findings: found, ...agreementOf(found) }));
     const ok =
       agreement.problems.length === 0 && (values.local || values.voters || allRespond(agreement.health));
@@ -75,7 +74,7 @@ Exit codes: 0: all members respond and agree on one leader, or the flag's condit
  * the runbook waits for a plain `raftbeat state` to succeed before it readmits such a voter.
  */
 function allRespond(health: ReportedHealth | null): boolean {
-  return health?.missing === undefined ? health?.ok !== false : health.missing.length === 0;
+  return health === null || health.missing.length === 0;
 }
 
 /**
@@ -87,7 +86,7 @@ async function queryOthers(
   given: readonly Finding[],
   clientOptions: ClientOptions,
 ): Promise<readonly Finding[]> {
-  const first = given.findIndex(({ status }) => status?.memberIds);
+  const first = given.findIndex(({ status }) => status !== undefined);
   const address = addresses[first];
   if (address === undefined) return [];
   const queried = new Set(
@@ -95,8 +94,8 @@ async function queryOthers(
       nodeIdKey,
     ),
   );
-  const { memberIds, leader } = given[first]?.status ?? {};
-  const others = [...new Set([...(memberIds ?? []), ...(leader ? [leader] : [])])].filter(
+  const { members = [], leader } = given[first]?.status ?? {};
+  const others = [...new Set([...members.map(({ ip }) => ip), ...(leader ? [leader] : [])])].filter(
     (ip) => !queried.has(nodeIdKey(ip)) && parseEndpoint(ip) !== null,
   );
   return Promise.all(others.map((ip) => query({ ...address, url: ip, endpoint: ip }, clientOptions)));
@@ -134,7 +133,7 @@ function print(findings: readonly Finding[], { leader, problems, health, excused
   // Also print the problems that observers report about themselves. The leader cannot tell when an observer
   // has stopped receiving updates.
   for (const { view } of health?.ok ? findings : [])
-    if (view?.leader && view.votes === false && view.health?.ok === false)
+    if (view?.leader && !view.votes && view.health?.ok === false)
       console.error(sanitize(`${view.ip}: ${view.health.text}`));
   if (health !== null) console.log(sanitize(health.text));
   else if (leader !== null) console.log(`${leader.ip} is the leader in term ${leader.term}`);

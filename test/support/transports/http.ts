@@ -160,6 +160,7 @@ export function state(leader: string | null): StateReply {
     rejoining: false,
     votes: true,
     peers: [SNAPSHOT],
+    members: [],
   };
 }
 

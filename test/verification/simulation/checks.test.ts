@@ -101,15 +101,12 @@ describe('the invariant checker', () => {
     expect(checks).toContain('S2');
   });
 
-  test.each([
-    [false, ['S2']],
-    [true, []],
-  ])("reports a vote for the holder's id unless that id is exempt (%s)", (exemptsHolder, expected) => {
+  test("reports a vote for the holder's id", () => {
     const { seen, report } = recorder();
-    const promises = new PromiseChecker(report, 0, exemptsHolder);
+    const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 0, order: 1 }, 100);
     promises.checkVote('b', 'a', 'votes for', 99);
-    expect(seen).toEqual(expected);
+    expect(seen).toEqual(['S2']);
   });
 
   test('reports no lease violation if a node grants a vote request that arrived before the heartbeat', () => {
