@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { SecureContextOptions } from 'node:tls';
 import { MAX_MS } from '../core/timing.js';
+import { checkEnvFile } from '../env/env-file.js';
 import { secretWarnings } from '../env/mistakes.js';
 import { readSecretFile, readSecrets, secretVariables } from '../env/parse.js';
 import { isEmpty } from '../transports/http/credentials.js';
@@ -85,5 +86,7 @@ export function readSecret(file: string | undefined): readonly string[] | undefi
 
 /** Like {@link readSecret}, but prints no warning. */
 export function findSecret(file: string | undefined): readonly string[] | undefined {
-  return file === undefined ? readSecrets(process.env) : [readSecretFile('--secret-file', file)];
+  if (file !== undefined) return [readSecretFile('--secret-file', file)];
+  checkEnvFile(process.env);
+  return readSecrets(process.env);
 }

@@ -27,7 +27,7 @@ import {
   isUnauthenticated,
   noAuthentication,
 } from './exposure.js';
-import { checkResponse } from './mistakes.js';
+import { checkMistakes, checkResponse } from './mistakes.js';
 import {
   BODY_LIMIT_BYTES,
   type HttpSettings,
@@ -79,6 +79,7 @@ export abstract class BaseHttpTransport implements Transport {
 
   /** @throws RaftError `BAD_OPTION` naming the option, or if there is no authentication outside development */
   constructor(options: HttpTransportOptions = {}) {
+    checkMistakes(options);
     validate(options);
     if (admitsAnyone(options))
       refuseUnauthenticated(describeMissingAuthentication(this.supportsSecret), options.unauthenticated);

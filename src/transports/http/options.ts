@@ -6,7 +6,6 @@ import { isSendableToken } from '../../observe/dashboard/token.js';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import { AUTH_WINDOW_MS, checkSecretOptions, checkUnauthenticated, secretsOf } from '../shared/secret.js';
 import { HttpAuth } from './auth.js';
-import { checkMistakes } from './mistakes.js';
 
 export const BODY_LIMIT_BYTES = 1_048_576;
 
@@ -221,7 +220,6 @@ function uiSettingsOf({
 export function validate(options: HttpTransportOptions): void {
   const { path, listen, bind, secret, server, tls, address, ...others } = options;
   const { unauthenticated, remoteOrders, ui, authWindowMs, bodyLimitBytes, ...unknown } = others;
-  checkMistakes(options);
   const { host, port, ...unknownOfBind } = bind ?? {};
   checkUnknownOptions('transport', unknown, { secret, tls, remoteOrders });
   checkUnknownOptions('bind', unknownOfBind);
