@@ -90,12 +90,14 @@ function readMembers(env: Environment, canJoin: boolean): Members | undefined {
 function readAddress(env: Environment, members: Members | undefined, isLocal: boolean): string | undefined {
   const text = readVariable(env, 'RAFTBEAT_ADDRESS');
   const address = text && withoutScheme(text);
-  if (members === undefined || (isLocal && address === undefined)) return address;
-  if (isLocal && address !== SINGLE_NODE_ID)
+  if (members === undefined) return address;
+  if (isLocal) {
+    if (address === undefined || address === SINGLE_NODE_ID) return undefined;
     throw new RaftError(
       'BAD_OPTION',
       `RAFTBEAT_ADDRESS is set, but the member "${SINGLE_NODE_ID}" has no address. To run a single node at that address, list the address in RAFTBEAT_MEMBERS instead`,
     );
+  }
   if (members.length > 0) return findOwnAddress(members.map(idOf), address, env);
   if (address !== undefined) return address;
   throw new RaftError('BAD_OPTION', 'RAFTBEAT_ADDRESS is required for a node that joins a running cluster');

@@ -1,5 +1,5 @@
 // Most environments below are what some release of `node --env-file` makes of a slightly malformed file.
-import { inspect } from 'node:util';
+import { inspect, parseEnv } from 'node:util';
 import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { checkEnvFile, type Environment } from '../../../src/env/env-file.js';
@@ -20,6 +20,16 @@ function rejection(env: Environment, check: (env: Environment) => unknown = chec
     return (error as Error).message;
   }
 }
+
+test.each([
+  '\uFEFFRAFTBEAT_MEMBERS=a:1,b:1\n',
+  'FOO= \nRAFTBEAT_MEMBERS=a:1,b:1\n',
+  'FOO=1\n  \nRAFTBEAT_MEMBERS=a:1,b:1\n',
+  'RAFTBEAT_MEMBERS=a:1,\nb:1\n',
+])('this release of Node either reads the whole list in %j, or the file is rejected', (file) => {
+  const env = parseEnv(file) as Environment;
+  expect(rejection(env) ?? env['RAFTBEAT_MEMBERS']).toMatch(/^(RAFTBEAT_MEMBERS (was|is) |a:1,b:1$)/);
+});
 
 describe.each(NAMES)('%s is rejected', (name) => {
   test.each(['', 'export ', 'export  ', '  ', '# billing\n', '\n# billing\n\n'])(

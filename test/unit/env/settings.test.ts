@@ -69,6 +69,11 @@ test('the warning and the error about missing members say how to load a .env fil
   expect(() => readSettings({}, {})).toThrow(remedy);
 });
 
+test.each([{}, { RAFTBEAT_ADDRESS: 'local' }])('the member local opens no port (environment: %j)', (env) => {
+  const { options } = readSettings({ RAFTBEAT_MEMBERS: 'local', ...env }, {});
+  expect([options.ip, options.members, options.transport]).toEqual(['local', ['local'], undefined]);
+});
+
 test.each([{ ip: 'laptop' }, { ip: 'laptop', members: ['laptop'] }])(
   'fromEnv opens no port for a single node (options: %j)',
   (given) => {
