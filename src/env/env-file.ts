@@ -13,10 +13,13 @@ const WHOLE_LINE = /^(?:export\s+)?(RAFTBEAT_\w+)\s*=\s*(?:["'[].*["'\]]|(?:[^\s
 
 const UTF_16 = 'the env file looks like UTF-16, which Node cannot read. Save it as UTF-8';
 
+const DATA_DIR = 'RAFTBEAT_DATA_DIR';
+
+/** This precedes the other remedies, because a node that starts with the corrected file would not find its store. */
 const MOVE_STORE_FIRST =
-  'Correcting RAFTBEAT_DATA_DIR changes where a node looks for its store. A node that has run with this mistake keeps ' +
-  'its store under its working directory, in ".raftbeat" or in a directory named after the misread value. First stop ' +
-  'every node that uses that directory, and move its files to the intended one, which must be empty';
+  `do not correct the misread env file before you have moved the store. A node that has run without the intended ${DATA_DIR} ` +
+  'keeps its store under its working directory, in ".raftbeat" or in a directory named after the misread value. Stop ' +
+  'every node that uses that directory, and move its files to the intended one, which must be empty. Then correct the file: ';
 
 /**
  * Checks that raftbeat's variables have arrived as they were written. The error quotes no value, because any
@@ -31,10 +34,11 @@ export function checkEnvFile(env: Environment): void {
     const problem = findProblem(env, key, value);
     if (problem === null) continue;
     problems.add(problem);
-    mayMoveStore ||= problem === UTF_16 || `${key} ${value}`.includes('RAFTBEAT_DATA_DIR');
+    const mayHideDirectory = problem === UTF_16 || `${key} ${value}`.includes(DATA_DIR);
+    mayMoveStore ||= key === DATA_DIR || (mayHideDirectory && !env[DATA_DIR]);
   }
-  if (mayMoveStore) problems.add(MOVE_STORE_FIRST);
-  if (problems.size > 0) throw new RaftError('BAD_OPTION', [...problems].join('. '));
+  if (problems.size > 0)
+    throw new RaftError('BAD_OPTION', (mayMoveStore ? MOVE_STORE_FIRST : '') + [...problems].join('. '));
 }
 
 function findProblem(env: Environment, key: string, value: string): string | null {

@@ -36,7 +36,7 @@ describe.each(NAMES)('%s is rejected', (name) => {
     'after a byte order mark and %j',
     (before) => {
       expect(rejection({ [`\uFEFF${before}${name}`]: SECRET })).toMatch(
-        new RegExp(`^${name} was misread, because a byte order mark`),
+        new RegExp(`(^|: )${name} was misread, because a byte order mark`),
       );
     },
   );
@@ -45,7 +45,7 @@ describe.each(NAMES)('%s is rejected', (name) => {
     'if Node reads its name as %j',
     (pattern) => {
       expect(rejection({ [pattern.replace('*', name)]: SECRET })).toMatch(
-        new RegExp(`^${name} was misread, .*spaces on blank lines`),
+        new RegExp(`(^|: )${name} was misread, .*spaces on blank lines`),
       );
     },
   );
@@ -63,7 +63,7 @@ test.each([
   ['RAFTBEAT_SECRETS', { RAFTBEAT_BIND: `RAFTBEAT_SECRETS=["${SECRET}"]` }],
   ['RAFTBEAT_TIMEOUT_MS', { RAFTBEAT_BIND: 'RAFTBEAT_TIMEOUT_MS=500' }],
 ])('%s is rejected below an empty value with a trailing space, as in %j', (name, env) => {
-  expect(rejection(env)).toMatch(new RegExp(`^${name} was misread, .*remove the space`));
+  expect(rejection(env)).toMatch(new RegExp(`(^|: )${name} was misread, .*remove the space`));
 });
 
 test.each([
@@ -97,12 +97,12 @@ describe.each([
   `\nRAFTBEAT_SECRETS=[\n"${SECRET}", "${SECRET}"]`,
 ])('a value that ends with %j is rejected', (tail) => {
   test.each([...NAMES, 'RAFTBEAT_ADDRESS', 'RAFTBEAT_SECRET_FILE'])('in %s', (name) => {
-    expect(rejection({ [name]: `1${tail}` })).toMatch(new RegExp(`^${name} contains the assignment`));
+    expect(rejection({ [name]: `1${tail}` })).toMatch(new RegExp(`(^|: )${name} contains the assignment`));
   });
 });
 
 test.each(['\uFFFD\uFFFDR', '\uFFFD\uFFFD'])('the name %j is rejected as a UTF-16 env file', (name) => {
-  expect(rejection({ [name]: '' })).toMatch(/^the env file looks like UTF-16.*UTF-8/);
+  expect(rejection({ [name]: '' })).toMatch(/: the env file looks like UTF-16.*UTF-8/);
 });
 
 test.each<Environment>([
@@ -132,8 +132,15 @@ test.each<Environment>([
   { RAFTBEAT_SECRET: `${SECRET}\rRAFTBEAT_DATA_DIR=/data` },
   { '\uFFFD\uFFFDR': '' },
 ])('the error about %j says to move the store first, and only to an empty directory', (env) => {
-  expect(rejection(env)).toMatch(/"\.raftbeat".*First stop every node .* move .* must be empty$/);
+  expect(rejection(env)).toMatch(
+    /^do not correct .*"\.raftbeat".*Stop every node .* move .* must be empty\. Then/,
+  );
 });
+
+test.each([{ '\uFFFD\uFFFDR': '' }, { RAFTBEAT_BIND: 'RAFTBEAT_DATA_DIR=/other' }])(
+  'the error about %j does not advise a move if the real environment sets the directory',
+  (env) => expect(rejection({ ...env, RAFTBEAT_DATA_DIR: '/data' })).not.toContain('store'),
+);
 
 describe.each(['test', 'production'])('with NODE_ENV=%s', (name) => {
   test.each([fromEnv, secretsFromEnv])('%o checks the environment', (read: () => unknown) => {
