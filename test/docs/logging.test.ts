@@ -14,7 +14,7 @@ slowTest('the recipe for LogTape type-checks', async () => {
 
 test("the recipe's adapter passes messages to LogTape as text, and not as templates", async () => {
   await using workspace = await Workspace.create();
-  workspace.write('main.mjs', code.replace("'billing', logger", "'{billing}', logger"));
+  workspace.write('main.mjs', code.replace("ip: 'billing'", "ip: '{billing}'"));
   const run = workspace.run(['main.mjs']);
   expect(await run.ends(), run.output).toBe(0);
   expect(run.stdout).toContain('{billing} is now the leader');

@@ -12,7 +12,6 @@ import { EVERY_MINUTE, elected, KINDS } from '../support/schedules/service.js';
 import { electedCluster, NodeCluster, registryCluster } from '../support/virtual/node-cluster.js';
 
 const DEFAULTS = { leaderTimeoutMs: 5_000, handoverMs: 5_000 };
-const LEASED = { ...EVERY_MINUTE, runLeaseMs: 60_000 };
 
 describe('a run that outlasts its interval', () => {
   test.for([
@@ -22,7 +21,7 @@ describe('a run that outlasts its interval', () => {
   ] as const)('is followed by $ticks with catchUp $catchUp', async ({ catchUp, ticks }) => {
     const service = await elected('replicas', DEFAULTS);
     service.add(
-      { ...LEASED, catchUp },
+      { ...EVERY_MINUTE, catchUp },
       (_, instance) => service.starts.length === 1 && instance.work(150_000),
     );
     await service.runTo(189);
@@ -39,7 +38,7 @@ test('an environment that shares the record takes the runs without a warning', a
   const service = await elected('replicas', DEFAULTS);
   await service.runTo(10);
   const staging = service.leader;
-  service.add(LEASED);
+  service.add(EVERY_MINUTE);
   await service.runTo(170);
   expect(service.starts.map(({ instance }) => instance)).toEqual([staging, staging, staging]);
   expect(service.codes).toEqual([]);
@@ -48,7 +47,7 @@ test('an environment that shares the record takes the runs without a warning', a
 describe('when every instance is paused', () => {
   async function pauseAll(workMs: number) {
     const service = await elected('replicas', DEFAULTS);
-    service.add({ ...LEASED, cron: '14,16,18 22 * * *' }, (_, instance) => instance.work(workMs));
+    service.add({ ...EVERY_MINUTE, cron: '14,16,18 22 * * *' }, (_, instance) => instance.work(workMs));
     await service.runTo(45);
     for (const { clock } of service.instances) clock.stall();
     await service.runTo(400);
@@ -69,33 +68,22 @@ describe('when every instance is paused', () => {
   });
 });
 
-test.for([
-  [{ cron: '61 * * * *' }, 'BAD_OPTION', 'BAD_OPTION'],
-  [{ runLeaseMs: -1 }, 'BAD_OPTION', 'UNKNOWN_OPTION'],
-  [{ retryDelaysMs: 1 }, 'BAD_OPTION', 'UNKNOWN_OPTION'],
-  [{ history: 1 }, 'BAD_OPTION', 'UNKNOWN_OPTION'],
-  [{ maxAbandoned: -1 }, 'UNKNOWN_OPTION', 'UNKNOWN_OPTION'],
-  [{ timezone: 'UTC' }, 'BAD_OPTION', 'BAD_OPTION'],
-  [{ maxAttemps: 1 }, 'BAD_OPTION', 'BAD_OPTION'],
-  [{ timeout: 5 }, 'UNKNOWN_OPTION', 'UNKNOWN_OPTION'],
-] as [object, string, string][])(
-  'the mistake %j gives %s from the method, and %s from the function',
-  async ([mistake, ...expected]) => {
-    const options = { name: 'report', cron: '@daily', record: inMemory(), ...mistake };
-    const codes: string[] = [];
-    for (const isMethod of [true, false]) {
-      const jobs = await startJobs({ record: inMemory({ warn: false }), stopOnSignals: false });
-      const { code } = await new Promise<{ code: string }>((resolve, reject) => {
-        jobs.on('warning', resolve);
-        if (isMethod) jobs.schedule(options, () => {});
-        else schedule(jobs, options, () => {}).catch(reject);
-      }).catch((error) => error);
-      codes.push(code);
-      await jobs.stop();
-    }
-    expect(codes).toEqual(expected);
-  },
-);
+test.for<object>([
+  { cron: '61 * * * *' },
+  { cron: '0 0 10 ? * 2-6' },
+  { runLeaseMs: -1 },
+  { retryDelaysMs: 1 },
+  { history: 1 },
+  { maxAbandoned: -1 },
+  { timezone: 'UTC' },
+  { maxAttemps: 1 },
+  { timeout: 5 },
+])('the mistake %j gives BAD_OPTION from the method and from the function', async (mistake) => {
+  const options = { name: 'report', cron: '@daily', record: inMemory(), ...mistake };
+  await using jobs = await startJobs({ record: inMemory({ warn: false }), stopOnSignals: false });
+  expect(() => jobs.schedule(options, () => {})).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
+  await expect(schedule(jobs, options, () => {})).rejects.toMatchObject({ code: 'BAD_OPTION' });
+});
 
 test('a listener of raftbeat:members hears of each membership change, on the leader and on a follower', async () => {
   const { cluster, leader, followers } = await registryCluster({ durable: true });
@@ -208,7 +196,7 @@ test.each(['2027-01-31', '2027-02-28', '2028-02-29', '2027-04-30'])(
 
 test.each([35, 45])('a manual run at %d s does not overlap the regular run at 40 s', async (seconds) => {
   const service = await elected('replicas', DEFAULTS);
-  service.add(LEASED, (_, instance) => instance.work(20_000));
+  service.add(EVERY_MINUTE, (_, instance) => instance.work(20_000));
   await service.runTo(seconds);
   await service.finish(service.leader.control.runNow());
   await service.runTo(90);
@@ -224,7 +212,7 @@ describe.each(KINDS)('a job that fails on %s', (kind) => {
     const { leader } = service;
     const lostAtError: unknown[] = [];
     (leader.process as RaftNode).on('error', () => lostAtError.push(leader.status.lostRuns));
-    service.add(EVERY_MINUTE, () => service.starts.length <= 3 && fail());
+    service.add({ ...EVERY_MINUTE, maxAttempts: 3 }, () => service.starts.length <= 3 && fail());
     await service.runTo(90);
     const dueMs = service.starts[0]?.scheduledAt.getTime();
     const lost = { firstMs: dueMs, lastMs: dueMs };
@@ -235,6 +223,17 @@ describe.each(KINDS)('a job that fails on %s', (kind) => {
     await service.runTo(110);
     expect(lostRuns()).toEqual([undefined, undefined, undefined]);
     expect(service.instances.map(({ status }) => status.recentlyLostRuns)).toEqual([lost, lost, lost]);
+  });
+
+  test.for([
+    [{}, [0, 1, 601]],
+    [{ maxAttempts: 4 }, [0, 1, 3, 7]],
+    [{ retryDelaysMs: [60_000, 120_000] }, [0, 60, 180]],
+  ] as const)('with the options %j, is tried after %j seconds', async ([options, seconds]) => {
+    const service = await elected(kind, DEFAULTS);
+    await service.add({ cron: '14 22 * * *', ...options }, fail).runTo(700);
+    const [first] = service.starts;
+    expect(service.starts.map(({ at }) => Math.round((at - first!.at) / 1_000))).toEqual(seconds);
   });
 
   test('is not retried with maxAttempts: 1, and its run is lost', async () => {

@@ -39,8 +39,8 @@ describe('when the database is down', () => {
     expect(aborted()).toEqual({ job: false, run: false });
   });
 
-  test('jobs and runs are aborted within 5 s, and start again on the previous leader', async () => {
-    const { service, jobs, setDown, aborted } = await runningService();
+  test('jobs and runs without a lease are aborted within 5 s, and start again on the previous leader', async () => {
+    const { service, jobs, setDown, aborted } = await runningService({ runLeaseMs: 0 });
     const { leader } = service;
     setDown(true);
     await service.runTo(46);
@@ -54,8 +54,8 @@ describe('when the database is down', () => {
     expect(service.ticks).toEqual([40, 40]);
   });
 
-  test('a run with a lease of a minute is aborted after 50 to 55 s', async () => {
-    const { service, setDown, aborted } = await runningService({ runLeaseMs: 60_000 });
+  test('by default, a run is aborted after 50 to 55 s', async () => {
+    const { service, setDown, aborted } = await runningService();
     setDown(true);
     await service.runTo(41 + 50);
     expect(aborted()).toEqual({ job: true, run: false });
