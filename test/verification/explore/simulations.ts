@@ -8,7 +8,7 @@ import { FaultyRun } from '../../support/schedules/faulty-run.js';
 import { LongRuns } from '../../support/schedules/long-runs.js';
 import { DefaultOperations, Operations } from '../../support/schedules/operations.js';
 import { AimedOutages } from '../../support/schedules/outages.js';
-import { KINDS } from '../../support/schedules/service.js';
+import { KINDS, type Kind } from '../../support/schedules/service.js';
 import { RecurringFaults } from '../../support/virtual/recurring-faults.js';
 import { optionsOf, sharesOf } from '../simulation/arguments.js';
 import { JobSimulation } from '../simulation/job-simulation.js';
