@@ -87,6 +87,7 @@ const HTTP = optionsOf<HttpTransportOptions>()(
   'bind',
   'address',
   'secret',
+  'unauthenticated',
   'remoteOrders',
   'ui',
   'authWindowMs',
