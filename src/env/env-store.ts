@@ -18,7 +18,7 @@ const PREFIX = 'raft-';
 const MAX_STATE_BYTES = 16 * 1024;
 
 const PM2_REMEDY =
-  '. Under pm2, apply the change with "pm2 restart ecosystem.config.cjs", because starting the app by its name keeps the old variables';
+  '. Under pm2, apply the change with "pm2 delete ecosystem.config.cjs && pm2 start ecosystem.config.cjs", because a restart can keep the old variables';
 
 export function readDataDirectory(env: Environment): string {
   const directory = readVariable(env, 'RAFTBEAT_DATA_DIR') ?? DEFAULT_DIRECTORY;

@@ -166,7 +166,9 @@ describe('outside development', () => {
 
   test('under pm2, the error says how to apply the new variable', async () => {
     vi.stubEnv('NODE_APP_INSTANCE', '0');
-    expect(await run('data')).toContain('"pm2 restart ecosystem.config.cjs"');
+    expect(await run('data')).toContain(
+      '"pm2 delete ecosystem.config.cjs && pm2 start ecosystem.config.cjs"',
+    );
   });
 
   test("the caller's own store may have a relative path", async () => {
