@@ -72,22 +72,25 @@ export function isFailedHandshake(error: unknown): boolean {
 export function explainHandshake(cause: unknown): unknown {
   const { code, fatal } = Object(cause);
   if (code !== 'HANDSHAKE_SSL_ERROR') return cause;
-  const remedy = wasDropped(Object(cause))
-    ? 'The connection was dropped, so check the server, the network and any proxy'
-    : 'Check that the certificate is for this host, and pass a private CA as ssl: { ca }';
+  const remedy = handshakeRemedy(Object(cause));
   const message = `the TLS handshake with MySQL failed: ${reasonOf(cause)}. ${remedy}. ${BLOCK_RISK}`;
   return Object.assign(new Error(message, { cause }), { code, fatal });
 }
 
 /**
- * The driver overwrites the code of a TLS error. Node sets `syscall` for a socket error, and `localAddress` if the
- * peer closed the connection during the handshake.
+ * The driver overwrites the code of a TLS error. Node sets `syscall` for a socket error, `localAddress` if the peer
+ * closed the connection during the handshake, and `cert` if the certificate has another name.
  */
-function wasDropped(error: object): boolean {
-  return 'syscall' in error || 'localAddress' in error;
+function handshakeRemedy(error: object): string {
+  if ('syscall' in error || 'localAddress' in error)
+    return 'The connection was dropped, so check the server, the network and any proxy';
+  if ('cert' in error)
+    return 'Connect to a host that the certificate names. If its CA signs only your own servers, you can instead set ssl.verifyIdentity to false, or ssl-mode=VERIFY_CA in the URL';
+  return 'Check the certificate, and pass a private CA as ssl: { ca }';
 }
 
-export function mayLackFunction(error: unknown): boolean {
+/** Whether the server, or a proxy in front of it, may not support a statement or one of its functions. */
+export function isUnsupported(error: unknown): boolean {
   return UNSUPPORTED.includes(Object(error).errno);
 }
 

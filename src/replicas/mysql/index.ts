@@ -5,15 +5,16 @@ import type { ConnectionOptions } from 'mysql2';
 import { checkOption, RaftError } from '../../core/errors.js';
 import { MAX_MS } from '../../core/timing.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { checkUnknownOptions, warnOfIgnoredOption } from '../../runtime/options/unknown-options.js';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import { ConnectionOwner, DEFAULT_LIFETIME_MS } from '../connections/connection-owner.js';
 import { SelfClosingOwner } from '../connections/self-closing-owner.js';
 import type { SharedRecord } from '../record.js';
 import { withSchedulesRecord } from '../schedules-record.js';
 import { type ConnectionCheck, connectorFor, type Target } from './connection.js';
+import { isUnsupported } from './errors.js';
 import { Row } from './row.js';
 import { settingsOf } from './settings.js';
-import { MAX_NAME_BYTES, SELECT_FLUSH_SETTING, UPDATE_NOTHING } from './sql.js';
+import { EXPLAIN_UPDATE, MAX_NAME_BYTES, SELECT_FLUSH_SETTING } from './sql.js';
 
 /** Options of {@link inMysql}. */
 export interface MysqlOptions {
@@ -38,7 +39,8 @@ const recordsByName = new Map<string, { target: Target; record: SharedRecord }[]
  *
  * @param urlOrOptions the primary server, as `mysql://user:password@host:3306/database` or as the connection
  *   options of `mysql2`. Options that change queries or results, such as `typeCast` and `charset`, are
- *   ignored. A login may take 30 s, or `connectTimeout` if that is longer
+ *   ignored. A login may take 30 s, or `connectTimeout` if that is longer. With `ssl`, the certificate must
+ *   name the host, unless you set `ssl.verifyIdentity` to false or the URL has a weaker `ssl-mode`
  * @param name the row's key, 1 to 255 bytes. Use a separate name for each election, and for each service's
  *   schedules
  * @throws RaftError `BAD_OPTION`
@@ -55,40 +57,6 @@ const recordsByName = new Map<string, { target: Target; record: SharedRecord }[]
 export function inMysql(
   urlOrOptions: string | URL | ConnectionOptions,
   name: string,
-  options?: MysqlOptions,
-): SharedRecord;
-/**
- * This signature cannot be called. It lets `const wrap: typeof inMysql = (...args) => inMysql(...args)` compile.
- * TypeScript takes a wrapper's parameters from a mix of the overloads, and only this one keeps that mix valid.
- *
- * @hidden
- */
-// biome-ignore lint/suspicious/noExplicitAny: a wrapper must be able to pass this parameter on
-export function inMysql(urlOrOptions: never, name: never, options?: any): SharedRecord;
-/**
- * With fewer than four signatures that take options, TypeScript reports a wrong argument at the start of the call
- * instead of on its own line, where a program may be suppressing the error.
- *
- * @hidden
- */
-// biome-ignore lint/suspicious/noExplicitAny: this repeats the signature above
-export function inMysql(urlOrOptions: never, name: never, options?: any): SharedRecord;
-/**
- * Repeats the first signature, so that such an error, and a type that extracts the last two signatures, see this one.
- *
- * @hidden
- */
-export function inMysql(
-  urlOrOptions: string | URL | ConnectionOptions,
-  name: string,
-  options?: MysqlOptions,
-): SharedRecord;
-// TypeScript infers from the last signature. With two parameters, a bound `inMysql` can be passed to `map`.
-/** Returns the record with the default options. */
-export function inMysql(urlOrOptions: string | URL | ConnectionOptions, name: string): SharedRecord;
-export function inMysql(
-  urlOrOptions: string | URL | ConnectionOptions,
-  name: string,
   options: MysqlOptions = {},
 ): SharedRecord {
   const settings = settingsOf(urlOrOptions);
@@ -102,9 +70,10 @@ export function inMysql(
 }
 
 function lifetimeOf(options: MysqlOptions): number {
-  if (typeof options === 'number' && options >= 1_000)
-    warnOfIgnoredOption(
-      `inMysql ignores a number as its options; write { connectionLifetimeMs: ${options} }`,
+  if (typeof options !== 'object')
+    throw new RaftError(
+      'BAD_OPTION',
+      `inMysql needs its options to be an object such as { connectionLifetimeMs: 60_000 }, got ${typeof options}`,
     );
   const { connectionLifetimeMs: ms = DEFAULT_LIFETIME_MS, ...unknown } = options ?? {};
   checkUnknownOptions('inMysql', unknown);
@@ -139,7 +108,10 @@ function leaseChecks(warn?: (warning: RaftWarning) => void): ConnectionCheck {
   let hasWarned = false;
   return async (connection) => {
     // A follower only reads, and would notice a missing privilege or a read-only server only in a failover.
-    await connection.execute(UPDATE_NOTHING);
+    await connection.execute(EXPLAIN_UPDATE).catch((error: unknown) => {
+      // A proxy that cannot explain an update can still run one.
+      if (!isUnsupported(error)) throw error;
+    });
     const [row] = await connection.execute<{ setting: unknown }[]>(SELECT_FLUSH_SETTING);
     if (hasWarned || Number(row?.setting) === 1) return;
     hasWarned = true;

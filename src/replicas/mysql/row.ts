@@ -1,10 +1,10 @@
-import type { ResultSetHeader } from 'mysql2';
 import type { ConnectionRunner } from '../connections/connection-owner.js';
 import type { RecordCallOptions, SharedRecord } from '../record.js';
 import { ValueCache } from '../value-cache.js';
 import type { Connection } from './connection.js';
-import { DUPLICATE_ENTRY, errorOf, hasErrno, isConnectionLost, mayLackFunction } from './errors.js';
-import { INSERT, SELECT, SELECT_IF_CHANGED, UPDATE } from './sql.js';
+import { errorOf, isConnectionLost, isUnsupported } from './errors.js';
+import { SELECT, SELECT_IF_CHANGED } from './sql.js';
+import { Writer } from './writer.js';
 
 type Work<Result> = (connection: Connection) => Promise<Result>;
 type Values = { readonly value: Buffer | null }[];
@@ -13,11 +13,13 @@ type Values = { readonly value: Buffer | null }[];
 export class Row implements SharedRecord {
   readonly #connection: ConnectionRunner<Connection>;
   readonly #name: string;
-  readonly #cache = new ValueCache(mayLackFunction);
+  readonly #writer: Writer;
+  readonly #cache = new ValueCache(isUnsupported);
 
   constructor(connection: ConnectionRunner<Connection>, name: string) {
     this.#connection = connection;
     this.#name = name;
+    this.#writer = new Writer(name);
   }
 
   readonly read = ({ signal }: RecordCallOptions): Promise<string | null> =>
@@ -32,16 +34,9 @@ export class Row implements SharedRecord {
 
   readonly swap = (expected: string | null, next: string, { signal }: RecordCallOptions): Promise<boolean> =>
     this.#call(signal, async (connection) => {
-      try {
-        const { affectedRows } = await (expected === null
-          ? connection.execute<ResultSetHeader>(INSERT, this.#name, next)
-          : connection.execute<ResultSetHeader>(UPDATE, next, this.#name, expected));
-        if (affectedRows === 1) this.#cache.remember(next);
-        return affectedRows === 1;
-      } catch (error) {
-        if (hasErrno(error, DUPLICATE_ENTRY)) return false;
-        throw error;
-      }
+      const isStored = await this.#writer.swap(connection, expected, next);
+      if (isStored) this.#cache.remember(next);
+      return isStored;
     });
 
   #call<Result>(signal: AbortSignal, work: Work<Result>): Promise<Result> {

@@ -7,13 +7,16 @@ import { schedule } from 'raftbeat/schedule';
 import { recordContract } from 'raftbeat/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CREATE_TABLE, MysqlRecord } from '../../../examples/mysql-record.js';
+import { RecordClient } from '../../../src/replicas/record-client.js';
 import { ROOT, snippetsOfKind } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { IS_BRIEF } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
 import { expectToPass } from '../../support/expect-to-pass.js';
 import { withoutPauseWarnings } from '../../support/patience.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { findMariadb, findMysql, type Mysql, startMysql } from '../../support/servers/mysql.js';
+import { FaultyProxy } from '../replicas/proxy.js';
 import { newReplica, recordSuite } from './suite.js';
 import { LARGE, trafficSuite } from './traffic.js';
 
@@ -120,6 +123,27 @@ describe.each([
     await db.sql('DROP TABLE fresh.raftbeat_records');
     expect(await record.swap('a', 'b', call())).toBe(false);
   });
+
+  test.each(['lease', 'schedules'])(
+    'the table is created for the %s, although a login outlasts each call',
+    async (use) => {
+      using proxy = await FaultyProxy.start(db.server.port);
+      proxy.loginMs = 700;
+      const shared = inMysql({ ...(await account(`slow_${use}`)), port: proxy.port }, 'billing');
+      const lease = shared.dedicated!();
+      cleanups.push(() => lease.close());
+      const client = new RecordClient(use === 'lease' ? lease : shared, {
+        clock: runningClock(),
+        timeoutMs: 500,
+        timeoutText: 'no answer',
+        instance: 'only',
+        onNonBoolean: () => {},
+      });
+      await expect(client.read()).rejects.toThrow('no answer');
+      await expect.poll(() => client.read()).toBeNull();
+      client.close();
+    },
+  );
 
   test('start() fails for a wrong password or database', async () => {
     const options = await account('typo');

@@ -74,10 +74,17 @@ test.each([999, 2 ** 31, Number.NaN, '60000'])('rejects connectionLifetimeMs: %s
   );
 });
 
-test('warns about a lifetime in place of the options, but not about the index that map() passes', () => {
-  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  expect(['a', 'b'].map(inMysql.bind(null, URL))[1]).toBe(inMysql(URL, 'b'));
-  expect(emitWarning).not.toHaveBeenCalled();
-  expect(inMysql(URL, 'a', 3_600_000 as never)).toBe(inMysql(URL, 'a'));
-  expect(emitWarning.mock.calls[0]?.[0]).toContain('{ connectionLifetimeMs: 3600000 }');
+test('rejects a lifetime in place of the options', () => {
+  expect(() => inMysql(URL, 'a', 3_600_000 as never)).toThrow(/an object such as { connectionLifetimeMs/);
+});
+
+test('a lease works behind a proxy that cannot explain an update', async () => {
+  cleanups.push(() => vi.restoreAllMocks());
+  vi.spyOn(Connection.prototype, 'query').mockResolvedValue([]);
+  vi.spyOn(Connection.prototype, 'execute').mockImplementation((sql) =>
+    sql.startsWith('EXPLAIN') ? Promise.reject({ errno: 1235 }) : Promise.resolve([]),
+  );
+  const record = inMysql({ database: 'app', stream: () => new PassThrough() }, 'billing').dedicated!();
+  cleanups.push(() => record.close());
+  expect(await record.read(new AbortController())).toBeNull();
 });
