@@ -64,15 +64,19 @@ describe.skipIf(product === null)('inMysql with TLS', () => {
     cleanups.push(() => Object.assign(profile, original));
     const uri = `mysql://root@${host}:${db.server.port}/billing`;
     const strict: ConnectionOptions[] = [
-      { uri, ssl: { ca, verifyIdentity: true } },
-      { uri: `${uri}?ssl-mode=VERIFY_IDENTITY`, ssl: { ca } },
+      { uri, ssl: { ca } },
+      { uri: `${uri}?ssl-mode=VERIFY_IDENTITY`, ssl: { ca, verifyIdentity: false } },
       { uri: `${uri}?sslaccept=strict`, ssl: { ca, rejectUnauthorized: false } },
-      { uri: `${uri}?ssl-mode=VERIFY_IDENTITY`, ssl: 'Amazon RDS' },
+      { uri, ssl: 'Amazon RDS' },
     ];
     // The second login can resume the TLS session of the first.
     for (const options of [...strict, ...strict])
-      expect(await read(options)).toEqual(isValid ? null : expect.stringContaining('does not match'));
-    for (const ssl of [{ ca }, 'Amazon RDS']) expect(await read({ uri, ssl })).toBeNull();
+      expect(await read(options)).toEqual(
+        isValid ? null : expect.stringMatching(/does not match.*ssl.verifyIdentity/),
+      );
+    expect(await read({ uri, ssl: { ca, verifyIdentity: false } })).toBeNull();
+    for (const ssl of [{ ca }, 'Amazon RDS'])
+      expect(await read({ uri: `${uri}?ssl-mode=VERIFY_CA`, ssl })).toBeNull();
   });
 
   test('`ssl: false` does not turn off the TLS of the URL', async () => {
@@ -85,7 +89,7 @@ describe.skipIf(product === null)('inMysql with TLS', () => {
   test.each(['end', 'resetAndDestroy'] as const)(
     'handshakes that are cut by %s() back off, and are not blamed on the certificate',
     async (cut) => {
-      const ca = await install('DNS:localhost');
+      const ca = await install('IP:127.0.0.1');
       const logins: number[] = [];
       const relay = createServer((client) => {
         const server = connect(db.server.port, '127.0.0.1').on('error', () => {});
@@ -106,11 +110,11 @@ describe.skipIf(product === null)('inMysql with TLS', () => {
   );
 
   test('an untrusted certificate causes a warning and few logins, and a trusted one ends the outage', async () => {
-    const ca = await install('DNS:localhost');
+    const ca = await install('IP:127.0.0.1');
     const restore = ['key', 'cert'].map(
       (file) => [join(directory, file), readFileSync(join(directory, file))] as const,
     );
-    await install('DNS:localhost');
+    await install('IP:127.0.0.1');
     const logins: number[] = [];
     const stream = () => {
       logins.push(performance.now());

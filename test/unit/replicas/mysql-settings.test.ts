@@ -5,6 +5,7 @@ import { settingsOf } from '../../../src/replicas/mysql/settings.js';
 
 const uri = 'mysql://app:hunter2@db/billing';
 const options = { user: 'app', password: 'hunter2', host: 'db', database: 'billing' };
+const VERIFIED = { rejectUnauthorized: true, verifyIdentity: true };
 
 async function expectRejected(use: () => unknown, message: RegExp): Promise<void> {
   const error = await Promise.resolve()
@@ -28,22 +29,13 @@ test.each<[string, unknown, object]>([
   ['a URL that only prefers TLS', `${uri}?sslmode=prefer`, {}],
   ['a stream factory', { uri, stream: () => {} }, { stream: expect.any(Function) }],
   ['sslmode=disable', `${uri}?sslmode=disable`, {}],
-  ['ssl=true', `${uri}?ssl=true`, { ssl: { rejectUnauthorized: true } }],
-  ['a TLS profile', { uri: `${uri}?ssl-mode=REQUIRED`, ssl: 'Amazon RDS' }, { ssl: 'Amazon RDS' }],
+  ['ssl=true', `${uri}?ssl=true`, { ssl: VERIFIED }],
   ["Prisma's socket", `${uri}?socket=/run/mysqld/mysqld.sock`, { socketPath: '/run/mysqld/mysqld.sock' }],
   ["Prisma's socket in parentheses", `${uri}?socket=(/run/db.sock)`, { socketPath: '/run/db.sock' }],
   ['socketPath beside socket', `${uri}?socket=a&socketPath=b`, { socketPath: 'b' }],
   ['ssl: false', { uri, ssl: false }, { ssl: false }],
-  [
-    'ssl: false beside a URL with TLS',
-    { uri: `${uri}?ssl={}`, ssl: false },
-    { ssl: { rejectUnauthorized: true } },
-  ],
-  [
-    'ssl beside a URL without TLS',
-    { uri: `${uri}?ssl=false`, ssl: {} },
-    { ssl: { rejectUnauthorized: true } },
-  ],
+  ['ssl: false beside a URL with TLS', { uri: `${uri}?ssl={}`, ssl: false }, { ssl: VERIFIED }],
+  ['ssl beside a URL without TLS', { uri: `${uri}?ssl=false`, ssl: {} }, { ssl: VERIFIED }],
   ['TLS switches that are off', `${uri}?requireSSL=false&use_ssl=0&useSSL=off`, {}],
   [
     'ssl: false beside a certificate path',
@@ -96,10 +88,7 @@ test.each([
   'ssl-verify-server-cert',
 ])('inMysql does not connect in plain text if the URL has %s', async (parameter) => {
   for (const ssl of [undefined, false])
-    await expectRejected(
-      () => settingsOf({ uri: `${uri}?${parameter}`, ssl }),
-      /without TLS.*verifyIdentity/,
-    );
+    await expectRejected(() => settingsOf({ uri: `${uri}?${parameter}`, ssl }), /without TLS.*ssl: {}/);
   expect(settingsOf({ uri: `${uri}?${parameter}`, ssl: {} })).toEqual({
     ...options,
     ssl: expect.any(Object),
@@ -131,15 +120,47 @@ test.each([
   },
 );
 
-test('a TLS profile keeps its certificates when the URL asks for a check of the name', () => {
-  const withProfile = (ssl: string) => settingsOf({ uri: `${uri}?sslaccept=strict`, ssl }).ssl;
-  expect(withProfile('Amazon RDS')).toEqual({
-    ca: expect.arrayContaining([expect.stringContaining('BEGIN CERTIFICATE')]),
-    rejectUnauthorized: true,
-    verifyIdentity: true,
-  });
-  expect(withProfile('unknown')).toBe('unknown');
-});
+test.each<[string, object, boolean]>([
+  ['', {}, true],
+  ['', { verifyIdentity: undefined }, true],
+  ['requireSSL=true', {}, true],
+  ['ssl-ca=/ca', {}, true],
+  ['ssl_verify_cert=true', {}, true],
+  ['ssl-mode=VERIFY_IDENTTY', {}, true],
+  ['ssl-mode=VERIFY_CA', { verifyIdentity: true }, true],
+  ['ssl-mode=REQUIRED&sslaccept=strict', {}, true],
+  ['', { verifyIdentity: false }, false],
+  ['', { rejectUnauthorized: false }, false],
+  ['ssl-mode=VERIFY_CA', {}, false],
+  ['ssl-mode=REQUIRED', {}, false],
+  ['sslMode=PREFERRED', {}, false],
+  ['sslaccept=accept_invalid_certs', {}, false],
+  ['tls=skip-verify', {}, false],
+  ['ssl_verify_identity=false', {}, false],
+  ['ssl-verify-server-cert=0', {}, false],
+])(
+  'with the parameters "%s" and the TLS options %j, the name is checked: %s',
+  (query, ssl, verifyIdentity) => {
+    const settings = settingsOf({ uri: `${uri}?${query}`, ssl: { ca: 'PEM', ...ssl } });
+    expect(settings.ssl).toMatchObject({ ca: 'PEM', verifyIdentity });
+  },
+);
+
+test.each([
+  ['', true],
+  ['ssl-mode=VERIFY_CA', false],
+])(
+  'with the parameters "%s", a TLS profile keeps its certificates, and checks the name: %s',
+  (query, verifyIdentity) => {
+    const withProfile = (ssl: string) => settingsOf({ uri: `${uri}?${query}`, ssl }).ssl;
+    expect(withProfile('Amazon RDS')).toEqual({
+      ca: expect.arrayContaining([expect.stringContaining('BEGIN CERTIFICATE')]),
+      rejectUnauthorized: true,
+      verifyIdentity,
+    });
+    expect(withProfile('unknown')).toBe('unknown');
+  },
+);
 
 test.each([undefined, '', '名'.repeat(86), options])('inMysql rejects a bad name (%#)', (name) =>
   expectRejected(() => inMysql(uri, name as string), /1 to 255 bytes/),
@@ -174,6 +195,6 @@ test.each([true, false])(
   'TLS options keep their key, and a rejectUnauthorized of %s',
   (rejectUnauthorized) => {
     const ssl = { key: 'PEM', rejectUnauthorized };
-    expect(settingsOf({ ...options, ssl }).ssl).toEqual(ssl);
+    expect(settingsOf({ ...options, ssl }).ssl).toEqual({ ...ssl, verifyIdentity: rejectUnauthorized });
   },
 );
