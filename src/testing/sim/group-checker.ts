@@ -23,7 +23,7 @@ export class GroupChecker {
     this.#state = state;
     this.elections = new ElectionChecker(this.report, ({ process }) => state.votersOf(process));
     this.terms = new TermChecker(this.report);
-    this.promises = new PromiseChecker(this.report, state.options.clockDrift, state.mayBeOlderBuild);
+    this.promises = new PromiseChecker(this.report, state.options.clockDrift);
   }
 
   readonly report: Report = (check, ip, what) =>

@@ -12,9 +12,9 @@ type HealthFacts = Pick<Health, 'ok' | 'failuresTolerated' | 'missing' | 'nonVot
 export function checkHealth(sim: Simulation): void {
   for (const machine of sim.liveMembers) {
     const health = machine.process?.runner.metrics?.().health;
-    // Skip older builds of the library, whose health report does not list non-voting members.
-    if (health?.nonVoting === undefined) continue;
-    const [reported, actual] = [describe(health as HealthFacts), describe(expectedHealth(machine, sim))];
+    // A custom class need not report its health.
+    if (health === undefined) continue;
+    const [reported, actual] = [describe(health), describe(expectedHealth(machine, sim))];
     if (reported !== actual)
       sim.state.report('HEALTH', machine.ip, `reports ${reported} instead of ${actual}: ${health.text}`);
   }

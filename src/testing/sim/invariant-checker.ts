@@ -29,7 +29,7 @@ export class InvariantChecker implements NetworkListener {
   readonly groupCheckers: readonly GroupChecker[];
   readonly #state: SimState;
   readonly #groupLists: GroupLists;
-  readonly #successors: SuccessorChecker | null;
+  readonly #successors: SuccessorChecker;
 
   constructor(state: SimState) {
     const { machines, registry } = state.options;
@@ -41,7 +41,7 @@ export class InvariantChecker implements NetworkListener {
     this.events = new EventChecker(state);
     this.faultGuard = new FaultGuard(state, this.commits);
     this.groupCheckers = state.groups.map((group) => new GroupChecker(group, state));
-    this.#successors = state.mayBeOlderBuild ? null : new SuccessorChecker(state);
+    this.#successors = new SuccessorChecker(state);
     this.#groupLists = new GroupLists(state.report);
     for (const { elections } of this.groupCheckers)
       for (const { stored } of machines) elections.recordTerm(stored?.term ?? 0);
@@ -83,9 +83,9 @@ export class InvariantChecker implements NetworkListener {
       for (const one of splitByGroup(request)) {
         const member = memberOf(from, one.group);
         this.forGroup(one.group).onRequestSent(member, one.request);
-        if (one.request.type === 'transfer') this.#successors?.onTransferSent(member, to);
+        if (one.request.type === 'transfer') this.#successors.onTransferSent(member, to);
       }
-    this.#successors?.onRequestSent(from, to, request);
+    this.#successors.onRequestSent(from, to, request);
   }
 
   onRequestReceived(at: Process, request: RaftRequest, arrival: Arrival): (() => void) | null {
@@ -129,7 +129,7 @@ export class InvariantChecker implements NetworkListener {
 
   onReplyReceived(by: string, to: Process, request: RaftRequest, reply: RaftReply): void {
     this.#trace(to.name, 'gets a reply from', by, reply);
-    this.#successors?.onReplyReceived(by, to, request, reply);
+    this.#successors.onReplyReceived(by, to, request, reply);
     if ('code' in reply) return;
     for (const [at, one] of splitByGroup(request).entries()) {
       const answer = repliesOf(reply)[at] as RaftReply;

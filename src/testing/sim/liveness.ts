@@ -64,7 +64,7 @@ function hasEvenShares(sim: Simulation, views: readonly Agreement[]): boolean {
 
 /**
  * Checks that every voter that lost its disk was readmitted automatically (L3). Custom node classes are
- * skipped, because they may predate readmission or turn it off.
+ * skipped, because they may turn readmission off.
  */
 function checkReadmitted(sim: Simulation): void {
   if (sim.state.options.nodes !== RaftNode) return;

@@ -30,11 +30,7 @@ export interface SimOptions {
    * @default generated from the seed
    */
   readonly schedule?: readonly Fault[];
-  /**
-   * The node class to test, such as a subclass or another build of `RaftNode`. If it is given, a run with a
-   * registry has no voters with priority 0.
-   * @default RaftNode
-   */
+  /** The node class to test, such as a subclass or another build of `RaftNode`. @default RaftNode */
   readonly nodes?: SimNodeClass;
   /** Runs hosts with this many groups instead of nodes. Each group is checked separately. @default 0 */
   readonly groups?: number;

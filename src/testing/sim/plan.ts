@@ -40,8 +40,6 @@ export function drawCluster(options: SimOptions, clockError: number): Cluster {
   const bootstrap = random.chance(0.15);
   const mayWipe = random.chance(0.3);
   const alwaysCallsIsLeader = random.chance(0.5);
-  // A custom node class may predate interim leaders, without which priority 0 can strand a registry.
-  const priorities = registry && options.nodes !== undefined ? ([1, 2, 3] as const) : ([0, 1, 2] as const);
   const observers = random.chance(0.15) ? 1 : 0;
   const isNew = bootstrap || new SimRandom(seed, 'new').chance(0.4);
   const data = registry ? drawData(seed, peers, isNew) : null;
@@ -50,7 +48,7 @@ export function drawCluster(options: SimOptions, clockError: number): Cluster {
   const members = Array.from({ length: peers + (options.observers ?? observers) + joiners }, (_, at) => ({
     ip: `${String.fromCharCode(97 + at)}:1`,
     observer: at >= peers,
-    priority: hasPriorities && at > 0 ? random.pick(priorities) : 1,
+    priority: hasPriorities && at > 0 ? random.pick([0, 1, 2] as const) : 1,
   }));
   const rate = (): number => 1 + clockError * random.pick([-1, -0.5, 0, 0.5, 1]);
   const rates = members.map(() => ({ monotonic: rate(), wall: rate() }));
@@ -107,9 +105,7 @@ export function drawSchedule(options: SimOptions, cluster: Cluster, phases: numb
     ...(cluster.isNew ? drawFirstStart(optionsOf(0)) : []),
     ...Array.from({ length: phases }, (_, phase) => drawFaults(optionsOf(phase))).flat(),
   ];
-  // A custom class may be an older build, which fails under redelivery.
-  const redelivers =
-    (options.nodes ?? options.hosts) === undefined && new SimRandom(seed, 'queue').chance(0.5);
+  const redelivers = new SimRandom(seed, 'queue').chance(0.5);
   return redelivers ? schedule.map((fault) => withRedelivery(fault, cluster)) : schedule;
 }
 

@@ -46,7 +46,6 @@ export class ProcessFactory {
     const { ip, leaderTimeoutMs, random } = machine;
     const runtime = new SimRuntime(scheduler, random, machine.rates, () => this.#checker.afterTask(process));
     const members = machines.filter(({ isJoiner }) => !isJoiner).map(({ member }) => member);
-    const hasZeroPriority = machines.some(({ member }) => member.priority === 0);
     const shared = {
       ip,
       members: machine.hasEmptyMemberList ? [] : members,
@@ -67,9 +66,8 @@ export class ProcessFactory {
             ...shared,
             store: disk.open(runtime, dataChecker),
             registry: registry ?? false,
-            // Stop the operator from removing the last voter that can lead. Older builds reject this option, so
-            // pass it only if it matters.
-            ...(registry !== null && hasZeroPriority && { requireElectable: true }),
+            // Stop the operator from removing the last voter that can lead.
+            ...(registry !== null && { requireElectable: true }),
             releaseOnDisconnect,
             sendBeatOnly,
           })

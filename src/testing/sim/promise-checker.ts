@@ -24,16 +24,13 @@ interface VotePromise {
 export class PromiseChecker {
   readonly #report: Report;
   readonly #clockDrift: number;
-  readonly #exemptsHolder: boolean;
   readonly #promises = new Map<string, VotePromise>();
   /** Heartbeats that were received but not yet answered. */
   readonly #waiting = new Map<Arrival, { readonly voter: string; readonly holder: string }>();
   /** For each pair of a voter and a leader, the arrival number (`Arrival.order`) of their last disconnect. */
   readonly #released = new Map<string, number>();
 
-  /** @param exemptsHolder Whether a voter may vote for the holder's id, as older builds do. */
-  constructor(report: Report, clockDrift: number, exemptsHolder: boolean = false) {
-    this.#exemptsHolder = exemptsHolder;
+  constructor(report: Report, clockDrift: number) {
     this.#report = report;
     this.#clockDrift = clockDrift;
   }
@@ -79,7 +76,6 @@ export class PromiseChecker {
   checkVote(voter: string, candidate: string, what: string, now: number, order: number = Infinity): void {
     const promise = this.#promises.get(voter);
     if (promise === undefined || promise.until <= now + ROUNDING_MS) return;
-    if (this.#exemptsHolder && promise.holder === candidate) return;
     if (promise.since > order || this.#mayFollowAnother(voter, promise)) return;
     const leftMs = (promise.until - now).toFixed(1);
     this.#report('S2', voter, `${what} ${candidate} while bound to ${promise.holder} for ${leftMs} ms`);

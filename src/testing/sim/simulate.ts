@@ -159,13 +159,10 @@ async function runPhases(
   return healedAfterMs;
 }
 
-/**
- * Starts the load shortly before the faults `end`, so that a node that is down falls far behind. Custom node
- * classes get no load, because they may be older builds that do not recover under it.
- */
+/** Starts the load shortly before the faults `end`, so that a node that is down falls far behind. */
 function scheduleLoad(sim: Simulation, { data, leaderTimeoutMs }: Cluster, end: number): Load | null {
   const { commits } = sim.checker;
-  if (!data?.hasLoad || commits === null || sim.state.options.nodes !== RaftNode) return null;
+  if (!data?.hasLoad || commits === null) return null;
   const load = new Load(sim, commits);
   sim.state.scheduler.at(end - LOAD_LEAD_TIMEOUTS * leaderTimeoutMs, () => load.start());
   return load;

@@ -1,9 +1,7 @@
 import type { Member } from '../../core/membership.js';
 import type { StoredState } from '../../core/outputs.js';
 import type { RegistryLimits } from '../../core/registry/limits.js';
-import { RaftHost } from '../../host/host.js';
 import type { RaftHostOptions } from '../../host/host-options.js';
-import { RaftNode } from '../../node/node.js';
 import type { Stored } from '../../runtime/store/store.js';
 import type { CheckName, Report, Violation } from './checks.js';
 import type { DataChecker } from './data-checker.js';
@@ -236,12 +234,6 @@ export class SimState {
   /** Returns the voters in the process's view of the membership. */
   votersOf({ dataChecker }: Process): ReadonlySet<string> {
     return dataChecker?.held.members?.voters ?? this.firstVoters;
-  }
-
-  /** Whether the nodes or hosts may be of another release, which need not follow the latest rules. */
-  get mayBeOlderBuild(): boolean {
-    const { nodes, groups } = this.options;
-    return groups === null ? nodes !== RaftNode : groups.hosts !== RaftHost;
   }
 
   /**

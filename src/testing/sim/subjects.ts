@@ -18,7 +18,7 @@ export interface SimPeer extends Pick<Elector, 'state' | 'term' | 'leader' | 'is
 export interface SimRunner {
   start(): Promise<void>;
   stop(): Promise<void>;
-  metrics?(): { readonly ip: string; readonly health?: Partial<Health> };
+  metrics?(): { readonly ip: string; readonly health: Health };
   // biome-ignore lint/suspicious/noExplicitAny: the event types may come from another build of the library
   on(name: any, listener: (event: any) => void): unknown;
 }
