@@ -4,7 +4,6 @@ import { RaftError } from '../core/errors.js';
 import { MAX_PRIORITY } from '../core/membership.js';
 import type { MembersRequest } from '../core/messages.js';
 import { unelectableWarning } from '../node/registry/registry-warnings.js';
-import type { Fields } from '../wire/fields.js';
 import { decodeVotingStatus } from '../wire/voting-status.js';
 import { type Address, readAddress } from './address.js';
 import { fetchState, fetchView, sendAdminCommand } from './client.js';
@@ -75,8 +74,7 @@ Exit codes: 0: the members were listed or the change was committed; 1: the comma
     const { action, done } = CHANGES[name];
     const address = readAddress(url);
     const command = { type: 'members', action, ip, ...(priority === undefined ? {} : { priority }) } as const;
-    const reply = await change(address, clientOptions, command);
-    if ((priority ?? 1) !== 1 && !reply.has('priority')) throw priorityIgnored(ip, url);
+    await change(address, clientOptions, command);
     if (name === 'remove') await warnIfUnelectable(address, clientOptions, ip);
     console.log(values.json ? JSON.stringify({ [name]: ip }) : `${ip} ${done}`);
     return 0;
@@ -84,15 +82,11 @@ Exit codes: 0: the members were listed or the change was committed; 1: the comma
 };
 
 async function list(address: Address, clientOptions: ClientOptions, asJson: boolean): Promise<void> {
-  const status = decodeVotingStatus(await fetchState(address, clientOptions));
-  // Older versions report ids without roles.
-  const members = status.members ?? status.memberIds?.map((ip) => ({ ip, priority: null, observer: null }));
-  if (members === undefined)
-    throw new RaftError('UNSUPPORTED', `${status.ip} runs a version that does not report its members`);
+  const { members } = decodeVotingStatus(await fetchState(address, clientOptions));
   const rows = members.map(({ ip, priority, observer }) => [
     ip,
-    observer === null ? '-' : observer ? 'observer' : 'voter',
-    `${priority ?? '-'}`,
+    observer ? 'observer' : 'voter',
+    `${priority}`,
   ]);
   if (asJson) console.log(JSON.stringify({ members }));
   else process.stdout.write(tableOf([['member', 'role', 'priority'], ...rows]));
@@ -102,19 +96,12 @@ async function change(
   address: Address,
   clientOptions: ClientOptions,
   command: MembersRequest & { readonly type: 'members' },
-): Promise<Fields> {
+): Promise<void> {
   const end = performance.now() + clientOptions.timeoutMs;
   const always = (): boolean => true;
   // Retry this read after any error, because the node may still be starting and a read changes nothing.
   const { ip } = await retryUntil(end, always, () => fetchView(address, clientOptions));
-  return retryUntil(end, isSafeToRetry, () => sendAdminCommand(address, clientOptions, ip, command));
-}
-
-function priorityIgnored(ip: string, url: string): RaftError {
-  return new RaftError(
-    'UNSUPPORTED',
-    `"${ip}" was added with priority 1, because ${url} runs a version without --priority; remove it, and add it through an upgraded node`,
-  );
+  await retryUntil(end, isSafeToRetry, () => sendAdminCommand(address, clientOptions, ip, command));
 }
 
 /**
@@ -129,7 +116,7 @@ async function warnIfUnelectable(
   const status = await fetchState(address, clientOptions)
     .then(decodeVotingStatus)
     .catch(() => null);
-  const warning = status?.members && unelectableWarning(status.members, removed);
+  const warning = status && unelectableWarning(status.members, removed);
   if (warning) console.error(`raftbeat: warning: ${warning.message}`);
 }
 

@@ -171,11 +171,9 @@ export interface PeerReply extends PeerSnapshot, StoreIdentity {
    * Whether the responder and the requesting process founded the cluster together, or are still founding it.
    */
   readonly founder?: boolean;
-  /**
-   * Whether the responder's registry has never held any data. Learners and early 0.3.0 omit this field.
-   */
+  /** Whether the responder's registry has never held any data. A learner omits this field. */
   readonly blank?: boolean;
-  /** The role of the request's `sender` in the responder's member list. Version 0.2.0 omits it. */
+  /** The role of the request's `sender` in the responder's member list, if the request names one. */
   readonly senderRole?: 'voter' | 'observer' | 'unlisted';
   /**
    * The longest time for which the responder has promised a leader not to elect another node, in

@@ -520,4 +520,5 @@ const EDGE_CASE_REPLY: StateReply = {
   rejoining: true,
   votes: true,
   peers: [EDGE_CASE_PEER, { ...snapshot('b:1'), voteFor: 'née' }, { ...snapshot(''), term: 0 }],
+  members: [],
 };

@@ -35,7 +35,7 @@ import type { HoldReply } from './replies.js';
  *
  * Raise the version only for a change that older nodes would misread. Older nodes already ignore unknown
  * fields and reject unknown request types. They also reject a newer format, so the sender can fall back to an
- * older format. Version 0.1.0 ignores `v`.
+ * older format.
  */
 export const MESSAGE_FORMAT = 1;
 

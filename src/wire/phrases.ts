@@ -1,7 +1,7 @@
 // The phrases by which raftbeat recognizes its own messages.
 //
-// A message can come from an older release, which sends no field with the same fact. If you reword one, keep
-// recognizing the old wording here. For a new situation, add a field instead of a phrase.
+// A message can come from a peer that runs the previous release, and no field carries the same fact. If you
+// reword one, recognize both wordings here. For a new situation, add a field instead of a phrase.
 
 /** The start of a leader's health text during a handover. */
 export function handoverHeadline(ip: string): string {
@@ -27,11 +27,6 @@ export const RECOVER_COMMAND = '`raftbeat recover';
 /** Part of a replica's health text while its record is unavailable. */
 export const RECORD_UNAVAILABLE = 'cannot use the shared record';
 
-/** Returns the groups without a leader, if a host's health text names them all. It names up to three. */
-export function leaderlessGroupsIn(text: string): readonly string[] | undefined {
-  return /^There is no leader in [1-3] of \d+ groups \((.+?)\)\. /.exec(text)?.[1]?.split(', ');
-}
-
 /** Returns the words by which an error or a warning refers to a job or a schedule. */
 export function jobSubjectIn(message: string): string | undefined {
   return /the whileLeader job(?: "(?:[^"\\]|\\.)*")?|schedule "(?:[^"\\]|\\.)*"/.exec(message)?.[0];
@@ -45,7 +40,7 @@ export function misdirectedText(to: unknown, local: string): string {
   return `request is addressed to ${to}, but this node is ${local}`;
 }
 
-/** Returns the `local` of a `misdirectedText`. Every release words that message alike, and sends no other field. */
+/** Returns the `local` of a `misdirectedText`. No field of the reply carries that id. */
 export function answeringId(message: unknown): string | undefined {
   return typeof message === 'string'
     ? /, but this node is ([^\s\p{Cc}]{1,300})$/u.exec(message)?.[1]
@@ -58,15 +53,7 @@ export const SIGNATURE_USED = 'request is a replay: its signature was already us
 /** The message that rejects a request which the node may have accepted before it restarted. */
 export const SIGNED_BEFORE_START = 'request was signed before this node started';
 
-const REPLAY_REJECTIONS: ReadonlySet<string> = new Set([
-  SIGNATURE_USED,
-  SIGNED_BEFORE_START,
-  // The wording before 0.3.
-  'this request was received before',
-  'signed before this peer was started',
-]);
-
 /** Whether a node rejected a request as a possible replay. If so, an earlier copy may have taken effect. */
 export function isReplayRejection({ message }: Error): boolean {
-  return REPLAY_REJECTIONS.has(message);
+  return message === SIGNATURE_USED || message === SIGNED_BEFORE_START;
 }

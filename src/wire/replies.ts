@@ -31,7 +31,7 @@ export interface RefusedBeat {
 
 /** The reply to a coalesced heartbeat. It acknowledges every listed group except those in `refused`. */
 export interface BeatsReply {
-  /** The id of the host that replies; absent in older versions. */
+  /** The id of the host that replies. */
   readonly ip?: string;
   /** A random number that distinguishes processes with the same node id. */
   readonly process: number;
@@ -63,17 +63,14 @@ export interface HostStateReply {
   readonly groups: number;
   /** The number of groups that this host leads. */
   readonly leads: number;
-  /**
-   * How many of this host's groups have no leader. Older versions omit this field and all the fields below
-   * it.
-   */
-  readonly leaderless?: number;
+  /** How many of this host's groups have no leader. */
+  readonly leaderless: number;
   /** Whether any group is recovering from an empty store. */
-  readonly rejoining?: boolean;
+  readonly rejoining: boolean;
   /** The remaining startup wait. */
-  readonly startupWaitMs?: number;
-  readonly members?: readonly Required<Member>[];
-  readonly health?: Health;
+  readonly startupWaitMs: number;
+  readonly members: readonly Required<Member>[];
+  readonly health: Health;
   /** @internal */
   readonly groupReport?: GroupReport;
 }
@@ -105,14 +102,14 @@ export interface StateReply {
   readonly votes: boolean;
   /**
    * Whether the node started with an empty store and is waiting for a leader to admit it. Absent without a
-   * registry, and in older versions.
+   * registry.
    */
   readonly isLearner?: boolean;
   /** The last known state of every member. */
   readonly peers: readonly PeerSnapshot[];
-  /** The members with their roles; absent in older versions. */
-  readonly members?: readonly Required<Member>[];
-  /** The remaining startup wait; absent in older versions. */
+  /** The members with their roles. */
+  readonly members: readonly Required<Member>[];
+  /** The remaining startup wait; absent in the reply of a bare `RaftController`. */
   readonly startupWaitMs?: number;
   /** Cluster health as this node sees it; absent if it collects no metrics. */
   readonly health?: Health;
@@ -127,7 +124,7 @@ export interface ResignReply {
 /** The reply to a `members` request. It is sent after the change has committed. */
 export interface MembersReply {
   readonly changed: true;
-  /** Repeats the request's `priority`. Older versions ignore that field, and do not repeat it. */
+  /** Repeats the request's `priority`, if it had one. */
   readonly priority?: number;
 }
 

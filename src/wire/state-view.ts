@@ -4,10 +4,8 @@ import { replyFields } from './error-reply.js';
 import type { StateReply } from './replies.js';
 import { type ReportedHealth, readHealth } from './voting-status.js';
 
-/** A node's `state` reply. Older versions omit `votes` and `health`. */
-export interface View
-  extends Omit<StateReply, 'peers' | 'votes' | 'members' | 'health'>,
-    Partial<Pick<StateReply, 'votes'>> {
+/** A node's `state` reply. */
+export interface View extends Omit<StateReply, 'peers' | 'members' | 'health'> {
   /** The ids in the replying node's member list. */
   readonly members: readonly string[];
   readonly health?: ReportedHealth;
@@ -33,10 +31,10 @@ export function readView(raw: unknown): View {
     leader: fields.has('leader') ? fields.ip('leader') : null,
     isLeader: fields.boolean('isLeader'),
     rejoining: fields.boolean('rejoining'),
-    ...(fields.has('votes') ? { votes: fields.boolean('votes') } : {}),
+    votes: fields.boolean('votes'),
     ...(fields.has('leaseMs') ? { leaseMs: fields.number('leaseMs', 0, Number.MAX_VALUE) } : {}),
     ...(fields.has('revision') ? { revision: readRevision(fields.object('revision')) } : {}),
     ...(fields.has('health') ? { health: readHealth(fields.object('health')) } : {}),
-    members: fields.has('peers') ? fields.list('peers', MAX_MEMBERS, (peer) => peer.ip('ip')) : [],
+    members: fields.list('peers', MAX_MEMBERS, (peer) => peer.ip('ip')),
   };
 }

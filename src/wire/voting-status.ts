@@ -9,36 +9,37 @@ import type { EventLoopDelay, Health } from './metrics-reply.js';
 const MAX_MEMBERS = 10_000;
 const MAX_TEXT = 100_000;
 
-/** The health that another process reports. Older versions send only `ok` and `text`. */
-export type ReportedHealth = Pick<Health, 'ok' | 'text'> & Partial<Health>;
+/** The health that another process reports, without its job faults. */
+export type ReportedHealth = Pick<
+  Health,
+  'ok' | 'text' | 'failuresTolerated' | 'missing' | 'nonVoting' | 'eventLoopDelay'
+>;
 
-/**
- * What the `state` reply of a node or host says about its ability to vote. A field that the reply did not
- * contain is null.
- */
+/** What the `state` reply of a node or host says about its ability to vote. */
 export interface VotingStatus {
   readonly ip: string;
   readonly isHost: boolean;
-  /** The number of open groups. This count and the next two are 0 unless a host reports them. */
+  /** The number of open groups. This count and the next two are 0 for a node. */
   readonly groups: number;
   /** The number of groups that the host leads. */
   readonly leads: number;
   /** The number of groups without a leader. */
   readonly leaderless: number;
+  /** Null for a node. */
   readonly groupReport: GroupReport | null;
   readonly leader: string | null;
   readonly rejoining: boolean;
+  /** Null for a host. */
   readonly votes: boolean | null;
+  /** Null without a registry. */
   readonly isLearner: boolean | null;
   readonly startupWaitMs: number;
   readonly revision: Revision | null;
-  readonly memberIds: readonly string[] | null;
-  /** The members with their roles, which older versions do not send. */
-  readonly members: readonly Required<Member>[] | null;
+  readonly members: readonly Required<Member>[];
+  /** Null for a bare `RaftController`. */
   readonly health: ReportedHealth | null;
-  /** Empty for a version that does not report them. */
   readonly jobFaults: readonly ReportedFault[];
-  /** Empty once the node has shown that it can call its peers, and for a version that does not check. */
+  /** Empty once the node has shown that it can call its peers. */
   readonly unreached: readonly Unreached[];
 }
 
@@ -62,24 +63,22 @@ export interface ReportedFault {
  */
 export function decodeVotingStatus(raw: unknown): VotingStatus {
   const fields = replyFields(raw);
-  const members = fields.has('members') ? fields.list('members', MAX_MEMBERS, readMember) : null;
-  const peerIds = fields.has('peers') ? fields.list('peers', MAX_MEMBERS, (peer) => peer.ip('ip')) : null;
-  const count = (name: string): number => (fields.has(name) ? fields.integer(name) : 0);
+  const isHost = fields.has('groups');
+  const count = (name: string): number => (isHost ? fields.integer(name) : 0);
   return {
     ip: fields.ip('ip'),
-    isHost: fields.has('groups'),
+    isHost,
     groups: count('groups'),
     leads: count('leads'),
     leaderless: count('leaderless'),
-    groupReport: fields.has('groupReport') ? readGroupReport(fields.object('groupReport')) : null,
+    groupReport: isHost ? readGroupReport(fields.object('groupReport')) : null,
     leader: fields.has('leader') ? fields.ip('leader') : null,
-    rejoining: fields.has('rejoining') && fields.boolean('rejoining'),
-    votes: fields.has('votes') ? fields.boolean('votes') : null,
+    rejoining: fields.boolean('rejoining'),
+    votes: isHost ? null : fields.boolean('votes'),
     isLearner: fields.has('isLearner') ? fields.boolean('isLearner') : null,
     startupWaitMs: fields.has('startupWaitMs') ? fields.integer('startupWaitMs') : 0,
     revision: fields.has('revision') ? readRevision(fields.object('revision')) : null,
-    memberIds: members?.map(({ ip }) => ip) ?? peerIds,
-    members,
+    members: fields.list('members', MAX_MEMBERS, readMember),
     health: fields.has('health') ? readHealth(fields.object('health')) : null,
     jobFaults: fields.has('health') ? readFaults(fields.object('health')) : [],
     unreached: fields.has('unreached') ? fields.list('unreached', MAX_MEMBERS, readUnreached) : [],
@@ -101,10 +100,9 @@ function readFaults(health: Fields): readonly ReportedFault[] {
 }
 
 export function readHealth(fields: Fields): ReportedHealth {
-  const summary = { ok: fields.boolean('ok'), text: fields.text('text', MAX_TEXT) };
-  if (!fields.has('missing')) return summary;
   return {
-    ...summary,
+    ok: fields.boolean('ok'),
+    text: fields.text('text', MAX_TEXT),
     failuresTolerated: fields.has('failuresTolerated') ? fields.integer('failuresTolerated') : null,
     missing: fields.texts('missing', MAX_MEMBERS, MAX_TEXT),
     nonVoting: fields.texts('nonVoting', MAX_MEMBERS, MAX_TEXT),

@@ -44,9 +44,8 @@ function currentFounding({ state, self, peers }: Core): Founding | null {
 /**
  * Returns the stored state to start from, or null if this node must start in the `empty` phase.
  *
- * In early 0.3.0, a voter of a new cluster became a learner if another voter restarted before the first
- * election. If a voter's store says that it is a learner at term 0, the voter has never followed a leader, so
- * this function discards the stored state and returns null.
+ * A store can say that its voter is a learner at term 0. Such a voter has never followed a leader, and its
+ * cluster may have none to admit it, so this function discards the stored state and returns null.
  */
 export function initialState(
   peers: RaftPeerSet,

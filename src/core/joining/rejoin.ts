@@ -242,7 +242,7 @@ function isUnused(reply: PeerReply): boolean {
 }
 
 /**
- * Whether the responder may hold registry data, or may know that such data exists. Older versions omit
+ * Whether the responder may hold registry data, or may know that such data exists. A learner omits
  * `blank`, so the term is checked too: a node at term 0 holds no data.
  */
 function mayHoldData({ empty, blank, term }: PeerReply): boolean {

@@ -104,8 +104,8 @@ export function canLead({ observer, priority }: Required<Member>): boolean {
 
 /**
  * A voter that creates a cluster alone identifies the cluster by a random id. This placeholder stands in for
- * that id if the node became the only voter through `recover` or through removals, or if an older version
- * created the cluster.
+ * that id if the node became the only voter through `recover` or through removals, or if the stored
+ * member list has no id.
  */
 export const UNKNOWN_FOUNDING = 0;
 

@@ -10,7 +10,7 @@ import type { MemberChange } from './members.js';
 export interface StoreIdentity {
   /** The store id of a learner, whose reply never counts toward a quorum. */
   readonly learner?: number;
-  /** The store id of a member that is not a learner. Version 0.2.0 omits it. */
+  /** The store id of a member that is not a learner. */
   readonly store?: number;
 }
 

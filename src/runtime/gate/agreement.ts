@@ -61,7 +61,7 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
   const newestFirst = views.toSorted(
     (a, b) =>
       compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION) ||
-      Number(b.votes === true) - Number(a.votes === true),
+      Number(b.votes) - Number(a.votes),
   );
   const leading = newestFirst.find(({ isLeader }) => isLeader);
   const problems = [
@@ -75,7 +75,7 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
 
 /** Whether the node is a leader that has appended its own removal. */
 export function isDepartingLeader({ isLeader, votes }: View): boolean {
-  return isLeader && votes === false;
+  return isLeader && !votes;
 }
 
 function departureProblem({ ip }: View): string {

@@ -1,5 +1,4 @@
 import { isSameNodeId } from '../../core/node-id.js';
-import { leaderlessGroupsIn } from '../../wire/phrases.js';
 import type { VotingStatus } from '../../wire/voting-status.js';
 
 /** How many election timeouts a host gets to open its groups. */
@@ -26,14 +25,11 @@ export interface Excuses {
  * for them.
  *
  * @param voters the status of every voter
- * @param areOlderHostsSettled whether the hosts of older versions, which do not report their uptime, are known
- *   to have run for two election timeouts
  */
-export function excusesOf(voters: readonly VotingStatus[], areOlderHostsSettled: boolean): Excuses {
-  const settled = voters.filter(({ isHost, members, groupReport }) =>
-    groupReport === null
-      ? isHost && members !== null && areOlderHostsSettled
-      : groupReport.uptimeMs >= OPEN_WITHIN_TIMEOUTS * groupReport.leaderTimeoutMs,
+export function excusesOf(voters: readonly VotingStatus[]): Excuses {
+  const settled = voters.filter(
+    ({ groupReport: report }) =>
+      report !== null && report.uptimeMs >= OPEN_WITHIN_TIMEOUTS * report.leaderTimeoutMs,
   );
   const excused = new Map<string | null, Set<string>>();
   const excuse = (name: string | null, { ip }: VotingStatus): void =>
@@ -48,7 +44,7 @@ export function excusesOf(voters: readonly VotingStatus[], areOlderHostsSettled:
   const leaderless = new Map(voters.map((host) => [host, leaderlessOn(host)]));
   const upToDate = settled.filter((host) => !followsLostLeader(host, voters));
   for (const [host, groups] of leaderless) {
-    if (groups.size === 0 || (host.groupReport?.isBehind ?? host.rejoining)) continue;
+    if (groups.size === 0 || host.groupReport?.isBehind) continue;
     const waits = [...groups.keys()].map((name) => ({
       name,
       hosts: awaitedHosts(name, leaderless, upToDate),
@@ -71,12 +67,8 @@ function unopenedOn(host: VotingStatus, voters: readonly VotingStatus[]): Readon
 /** Maps the name of each group without a leader on the host to whether the group is new. */
 type Leaderless = ReadonlyMap<ExcusedGroup['name'], boolean>;
 
-function leaderlessOn({ groupReport, leaderless, rejoining, health }: VotingStatus): Leaderless {
-  // Older versions name up to three of these groups in their health text.
-  const inText = leaderlessGroupsIn(health?.text ?? '');
-  const named =
-    groupReport?.leaderless ??
-    (inText?.length === leaderless ? inText : []).map((name) => ({ name, isNew: false }));
+function leaderlessOn({ groupReport, leaderless, rejoining }: VotingStatus): Leaderless {
+  const named = groupReport?.leaderless ?? [];
   const groups = new Map<string | null, boolean>(named.map(({ name, isNew }) => [name, isNew]));
   return groups.size < leaderless ? groups.set(null, rejoining) : groups;
 }
@@ -111,7 +103,7 @@ function awaitedHosts(
 }
 
 function canLead({ ip, members }: VotingStatus): boolean {
-  return members?.find((member) => isSameNodeId(member.ip, ip))?.priority !== 0;
+  return members.find((member) => isSameNodeId(member.ip, ip))?.priority !== 0;
 }
 
 export function describeExcused({ name, notOpenOn }: ExcusedGroup): string {

@@ -18,7 +18,6 @@ export class Rounds {
   readonly #link: BusLink | undefined;
   #last: Promise<unknown> = Promise.resolve();
   #next: Promise<VotersCheck> | null = null;
-  #endDelay: (() => void) | null = null;
 
   constructor(options: GateOptions, client: GateClient, link: BusLink | undefined) {
     this.#options = options;
@@ -39,13 +38,11 @@ export class Rounds {
   /** Closes the client, which ends every round at once. */
   stop(): void {
     this.#client.close();
-    this.#endDelay?.();
   }
 
   async #run(): Promise<VotersCheck> {
     const { problems, findings } = await judgeVoters({
       queryAll: () => this.#queryAll(),
-      delay: (ms) => this.#delay(ms),
       isStrict: true,
     });
     if (this.#client.isClosed) return stoppedResult(this.#options.ip);
@@ -74,16 +71,5 @@ export class Rounds {
   #doubt(findings: readonly Finding[]): LinkDoubt | null {
     const silent = findings.filter(({ isSilent }) => isSilent).map(({ url }) => url);
     return this.#link?.doubt(silent) ?? null;
-  }
-
-  async #delay(ms: number): Promise<void> {
-    if (this.#client.isClosed) return;
-    await new Promise<void>((resolve) => {
-      const cancel = this.#options.clock.setTimer(resolve, ms);
-      this.#endDelay = () => {
-        cancel();
-        resolve();
-      };
-    });
   }
 }

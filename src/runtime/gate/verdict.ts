@@ -7,7 +7,6 @@ import { sendProblems, voterExcuses, voterProblems, votersOf } from './voters.js
 /** How the gate reaches and judges the members. */
 export interface Inquiry {
   readonly queryAll: () => Promise<readonly Finding[]>;
-  readonly delay: (ms: number) => Promise<void>;
   /** Whether a follower that cannot call its peers fails the gate. */
   readonly isStrict: boolean;
   /** Appended to the problem of a voter that did not respond. */
@@ -20,34 +19,17 @@ export interface Verdict extends Agreement {
 
 /** Queries the members. The gate passes if the result has no problems. */
 export async function judgeVoters(inquiry: Inquiry): Promise<Verdict> {
-  let findings = await inquiry.queryAll();
-  const waitMs = waitForOlderHostsMs(findings, inquiry);
-  if (waitMs > 0) findings = await inquiry.delay(waitMs).then(inquiry.queryAll);
-  return { findings, ...agreementOfVoters(findings, inquiry, waitMs > 0) };
-}
-
-/**
- * Returns how long to wait before querying again, if the gate fails only because older hosts do not report
- * their uptime. Such a host has finished its startup wait, so one election timeout later it has run for two.
- */
-function waitForOlderHostsMs(findings: readonly Finding[], inquiry: Inquiry): number {
-  const passes = (areOlderHostsSettled: boolean): boolean =>
-    agreementOfVoters(findings, inquiry, areOlderHostsSettled).problems.length === 0;
-  if (passes(false) || !passes(true)) return 0;
-  return Math.max(...findings.map(({ status }) => status?.groupReport?.leaderTimeoutMs ?? 0));
+  const findings = await inquiry.queryAll();
+  return { findings, ...agreementOfVoters(findings, inquiry) };
 }
 
 /** Like `agreementOf`, but ignores observers and requires every voter to be able to vote. */
-function agreementOfVoters(
-  findings: readonly Finding[],
-  { isStrict, adviceIfSilent }: Inquiry,
-  areOlderHostsSettled: boolean,
-): Agreement {
+function agreementOfVoters(findings: readonly Finding[], { isStrict, adviceIfSilent }: Inquiry): Agreement {
   const statuses = findings.flatMap(({ status }) => status ?? []);
   const voters = new Set(votersOf(statuses).map(nodeIdKey));
   const isRelevant = (view: View): boolean => voters.has(nodeIdKey(view.ip)) || isDepartingLeader(view);
   const nodes = agreementOf(findings.filter(({ view }) => view !== null && isRelevant(view)));
-  const excuses = voterExcuses(statuses, areOlderHostsSettled);
+  const excuses = voterExcuses(statuses);
   const failedCalls = sendProblems(statuses);
   const problems = [
     ...nodes.problems,

@@ -2,23 +2,18 @@ import { isSameNodeId } from '../../core/node-id.js';
 import type { VotingStatus } from '../../wire/voting-status.js';
 import { type Excuses, excusesOf } from './excused-groups.js';
 
-/**
- * Returns the ids of all voters. Older versions do not report roles. If every reply came from an older
- * version, every member counts as a voter.
- */
+/** Returns the ids that any of the replies lists as a voter. */
 export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
-  const withRoles = statuses.flatMap(({ members }) => members ?? []);
-  const ids =
-    withRoles.length > 0
-      ? withRoles.filter(({ observer }) => !observer).map(({ ip }) => ip)
-      : statuses.flatMap(({ ip, memberIds }) => memberIds ?? ip);
+  const ids = statuses.flatMap(({ members }) =>
+    members.filter(({ observer }) => !observer).map(({ ip }) => ip),
+  );
   return [...new Set(ids)].filter((id, at, all) => all.findIndex((other) => isSameNodeId(id, other)) === at);
 }
 
 /** Applies `excusesOf` to the voters. Nothing is excused unless every voter has responded. */
-export function voterExcuses(statuses: readonly VotingStatus[], areOlderHostsSettled = false): Excuses {
+export function voterExcuses(statuses: readonly VotingStatus[]): Excuses {
   const voters = votersOf(statuses).map((id) => statuses.find(({ ip }) => isSameNodeId(ip, id)));
-  return excusesOf(voters.every((status) => status !== undefined) ? voters : [], areOlderHostsSettled);
+  return excusesOf(voters.every((status) => status !== undefined) ? voters : []);
 }
 
 /**
@@ -35,10 +30,6 @@ export function voterProblems(
   adviceIfSilent = '',
 ): readonly string[] {
   if (statuses.length === 0) return ['no member responded'];
-  if (statuses.every(({ memberIds }) => memberIds === null))
-    return [
-      'the hosts that responded run a version that does not report its members; pass the URL of an upgraded host',
-    ];
   const voters = votersOf(statuses);
   if (voters.length === 0) return statuses.map(({ ip }) => `${ip} does not know any voters yet`);
   return voters.flatMap((id) => {
@@ -61,10 +52,8 @@ export function sendProblems(statuses: readonly VotingStatus[]): readonly string
 }
 
 function ownProblem(status: VotingStatus): string | null {
-  const { rejoining, votes, members, startupWaitMs, leaderless, groups, groupReport } = status;
+  const { rejoining, votes, startupWaitMs, leaderless, groups, groupReport } = status;
   if (rejoining || (groups === 0 && groupReport?.isBehind)) return 'cannot vote: its store is empty';
-  if (votes === false && members === null)
-    return 'cannot vote: it lost its data or is an observer (its version does not report which)';
   if (votes === false) return 'cannot vote: it has not been readmitted or promoted yet';
   if (startupWaitMs > 0) return `is in its startup wait for another ${startupWaitMs} ms`;
   return leaderless > 0 ? `has no leader in ${leaderless} of its groups` : null;

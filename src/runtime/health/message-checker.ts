@@ -89,8 +89,7 @@ export class MessageChecker {
   onUndecodable(raw: unknown, from: unknown, error: unknown): void {
     if (!(error instanceof RaftError) || error.code !== 'BAD_REQUEST') return;
     const { type, peer, ip } = (raw ?? {}) as { type?: unknown; peer?: Named; ip?: unknown };
-    // Older releases forward any key that the application passes to `readDatum`.
-    if (type !== 'read') this.#reportRequest((type === 'beats' ? ip : peer?.ip) ?? from, error);
+    this.#reportRequest((type === 'beats' ? ip : peer?.ip) ?? from, error);
   }
 
   /** Reports requests of one type that fail because of their size, or that of their replies. */

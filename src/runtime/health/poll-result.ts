@@ -42,12 +42,12 @@ export function withPollResult(
  * whose revisions cannot be compared with this cluster's revisions.
  */
 function isSoleVoter({ members }: VotingStatus): boolean {
-  return members?.filter(({ observer }) => !observer).length === 1;
+  return members.filter(({ observer }) => !observer).length === 1;
 }
 
-/** Whether the peer has sent its member list, and `id` is not in it. */
-function omits({ memberIds }: VotingStatus, id: string): boolean {
-  return memberIds?.some((ip) => isSameNodeId(ip, id)) === false;
+/** Whether `id` is missing from the peer's member list. */
+function omits({ members }: VotingStatus, id: string): boolean {
+  return !members.some(({ ip }) => isSameNodeId(ip, id));
 }
 
 function noVoteReason(status: VotingStatus): NoVoteReason | null {
@@ -61,7 +61,7 @@ function noVoteReason(status: VotingStatus): NoVoteReason | null {
  * accepts this node's messages. A peer that lists fewer than two members may have lost its store instead.
  */
 function sharesRemoval(status: VotingStatus, self: MemberStatus): boolean {
-  return self.removal === 'pending' && (status.memberIds?.length ?? 0) > 1 && !hasNewerData(status, self);
+  return self.removal === 'pending' && status.members.length > 1 && !hasNewerData(status, self);
 }
 
 /** Finds a difference in configuration that makes a responsive peer useless in an election. */
@@ -70,11 +70,11 @@ function findMismatch(
   peer: MemberStatus,
   self: MemberStatus,
 ): Omit<PeerProblem, 'sinceMs'> | null {
-  const { memberIds, members, votes } = status;
+  const { members, votes } = status;
   if (omits(status, self.ip) && !sharesRemoval(status, self))
-    return { code: 'UNKNOWN_PEER', message: `it lists ${memberIds?.join(', ')}` };
+    return { code: 'UNKNOWN_PEER', message: `it lists ${members.map(({ ip }) => ip).join(', ')}` };
   const voters = [self, peer].filter(({ observer }) => !observer);
-  const demoted = members?.find(
+  const demoted = members.find(
     ({ ip, observer }) => observer && voters.some((voter) => isSameNodeId(voter.ip, ip)),
   );
   if (demoted !== undefined) return { code: 'NOT_A_VOTER', message: `it lists ${demoted.ip} as an observer` };

@@ -60,7 +60,7 @@ export class UnknownPeerDetector {
 
 /**
  * Describes the member list in a request. A sender includes its list once one of its requests has been
- * rejected. Older versions of raftbeat never include the list.
+ * rejected.
  */
 function describeMembers(request: unknown): string {
   try {

@@ -154,20 +154,23 @@ test('`raftbeat members --list` needs no leader, registry or secret', async () =
   expect(await raftbeat(['members', a, '--list', '--remove', b])).toMatchObject({ code: 2 });
 });
 
+const voters = (...ids: string[]) => ids.map((ip) => ({ ip, priority: 1, observer: false }));
+const NODE = { ip: 'a', rejoining: false, votes: true, members: voters('a', 'b') };
+const groupReport = { uptimeMs: 0, leaderTimeoutMs: 1_000, leaderless: [], isBehind: false, unopened: [] };
+
 test.each<[string, readonly object[]]>([
   ['no member responded', []],
-  ['does not report its members', [{ ip: 'a', groups: 3, leads: 1 }]],
-  ['b did not respond', [{ ip: 'a', peers: [{ ip: 'a' }, { ip: 'b' }] }]],
-  ['its store is empty', [{ ip: 'a', peers: [{ ip: 'a' }], rejoining: true }]],
+  ['b did not respond', [NODE]],
+  ['its store is empty', [{ ...NODE, members: voters('a'), rejoining: true }]],
   [
     'no leader in 2 of its groups',
-    [{ ip: 'a', members: [{ ip: 'a', priority: 1, observer: false }], groups: 3, leaderless: 2 }],
+    [{ ...NODE, members: voters('a'), groups: 3, leads: 1, leaderless: 2, groupReport }],
   ],
   [
     'b does not count',
     [
-      { ip: 'a', leader: 'a', health: { ok: false, text: 'x', missing: [], nonVoting: ['B'] } },
-      { ip: 'b', votes: true, peers: [{ ip: 'a' }, { ip: 'b' }] },
+      { ...NODE, leader: 'a', health: { ok: false, text: 'x', missing: [], nonVoting: ['B'] } },
+      { ...NODE, ip: 'b' },
     ],
   ],
 ])('voterProblems() reports the problem "%s"', (problem, replies) => {

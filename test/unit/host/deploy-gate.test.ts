@@ -30,15 +30,12 @@ async function deploy(cluster: HostCluster, ip: string, names: readonly string[]
   await site.raft.start();
 }
 
-/** Runs the gate. The replies of the hosts in `older` lack what older versions do not report. */
-async function gate(cluster: HostCluster, { older = [] as string[], areOlderHostsSettled = false } = {}) {
+async function gate(cluster: HostCluster) {
   const replies = await Promise.all(
     cluster.sites.map(({ ip }) => cluster.network.receive(ip, { type: 'state' })),
   );
-  const statuses = replies
-    .map(decodeVotingStatus)
-    .map((status) => (older.includes(status.ip) ? { ...status, groupReport: null } : status));
-  const excuses = voterExcuses(statuses, areOlderHostsSettled);
+  const statuses = replies.map(decodeVotingStatus);
+  const excuses = voterExcuses(statuses);
   return { problems: voterProblems(statuses, excuses), excused: excuses.groups };
 }
 
@@ -75,23 +72,6 @@ describe('the deploy gate passes after each restart', () => {
       }
     });
   });
-
-  test.each(releases.slice(sweepOr(0, -1)))(
-    'when a release %s and upgrades older hosts',
-    async (_, names, changed) => {
-      const cluster = await elected();
-      for (const [ip, ...older] of [
-        [A, B, C],
-        [B, C],
-      ] as const) {
-        await deploy(cluster, ip, names);
-        await cluster.advance(6 * L);
-        const { problems, excused } = await gate(cluster, { older, areOlderHostsSettled: true });
-        expect(problems).toEqual([]);
-        expect(excused.map(({ name }) => name).sort()).toEqual(changed);
-      }
-    },
-  );
 
   slowTest('when a release adds more groups than a host names', async () => {
     const cluster = await elected();
@@ -134,13 +114,6 @@ describe('the deploy gate fails', () => {
     await deploy(cluster, A, ['g0', 'g1']);
     await expectToFailFor(cluster, 2 * L);
     expect(await gate(cluster)).toEqual({ problems: [], excused: [{ name: 'g2', notOpenOn: [A] }] });
-  });
-
-  slowTest('while a new group waits for older hosts whose uptime is unknown', async () => {
-    const cluster = await elected();
-    await deploy(cluster, A, ['g0', 'g1', 'g2', 'new']);
-    await cluster.advance(6 * L);
-    expect((await gate(cluster, { older: [B, C] })).problems).not.toEqual([]);
   });
 
   slowTest('if a host has lost the state of a group that another host has dropped', async () => {

@@ -268,7 +268,7 @@ describe.each([
 describe('in a cluster with a registry, before the first election,', () => {
   const deployment = () => new Deployment({ members: THREE, registry: true }).keepStores();
 
-  test('a learner upgraded from version 0.3.0 becomes a voter', async () => {
+  test('a learner stored at term 0 becomes a voter', async () => {
     const cluster = deployment();
     await cluster.store(A).save({ term: 0, voteFor: A, promisedMs: L });
     for (const ip of [B, C])
@@ -279,7 +279,7 @@ describe('in a cluster with a registry, before the first election,', () => {
     expect(cluster.warnings.filter(({ code }) => code === 'LEARNING')).toEqual([]);
   });
 
-  test('a learner upgraded from 0.3.0 leaves its store unchanged until every peer has answered', async () => {
+  test('a learner stored at term 0 leaves its store unchanged until every peer has answered', async () => {
     const cluster = deployment();
     const state = { term: 0, voteFor: B, promisedMs: L, learner: 7 };
     await cluster.store(B).save(state);

@@ -289,7 +289,7 @@ describe('an interim leader', () => {
     expect(await cluster.settle(codes)).toEqual(['NO_LEADER', 'NO_LEADER', 'NO_LEADER', 'NOT_LEADER']);
   });
 
-  test('rejects the calls that an older version forwards to it', async () => {
+  test('rejects the calls that a peer forwards to it', async () => {
     const { cluster } = await withInterimLeader([2, 1, 0], { releaseOnDisconnect: true });
     const forward = { process: 1, term: cluster.node(C).term };
     const ask = (request: object) => cluster.settle(cluster.network.receive(C, request as never));

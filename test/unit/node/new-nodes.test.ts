@@ -57,7 +57,7 @@ describe.each(['node', 'group'] as const)('when each %s starts with an empty sto
     },
   );
 
-  test('a leader is elected even if replies omit `senderRole`, as in older versions', async () => {
+  test('a leader is elected even if replies omit `senderRole`', async () => {
     const cluster = new Deployment({ members }, kind);
     const alter = (reply: unknown): unknown =>
       JSON.parse(JSON.stringify(reply, (key, value) => (key === 'senderRole' ? undefined : value)));

@@ -108,7 +108,7 @@ describe("when a cluster's first node is wiped and restarts as a second cluster"
     expect(cluster.node(A).keys()).toEqual(['original']);
   });
 
-  test('the node steps down even if the original cluster dates from an older raftbeat version', async () => {
+  test('the node steps down even if the original cluster has no founder id', async () => {
     const cluster = deployment();
     const op = {
       key: MEMBERS_KEY,

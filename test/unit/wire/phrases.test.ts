@@ -7,7 +7,6 @@ import {
   answeringId,
   handoverHeadline,
   jobSubjectIn,
-  leaderlessGroupsIn,
   misdirectedText,
   NEXT_STEP,
   PREAMBLE,
@@ -57,13 +56,8 @@ describe('a health text is recognized', () => {
     expect(sentencesMatching(NEXT_STEP, text)).toEqual([expect.stringContaining('addPeer')]);
   });
 
-  test.each([
-    [1, ['g0']],
-    [3, ['g0', 'g1', 'g2']],
-    [4, undefined],
-  ])('from a host with %i groups that have no leader', async (groups, names) => {
+  test.each([1, 3, 4])('from a host with %i groups that have no leader', async (groups) => {
     const text = await healthOfLoneHost(groups);
-    expect(leaderlessGroupsIn(text)).toEqual(names);
     expect(summarizeNoLeader(text)?.cause).toContain('No quorum');
   });
 

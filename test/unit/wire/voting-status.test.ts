@@ -1,17 +1,35 @@
 import { expect, test } from 'vitest';
 import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
 
-const SUMMARY = { ok: false, text: 'b is down' };
 const HEALTH = {
-  ...SUMMARY,
+  ok: false,
+  text: 'b is down',
   failuresTolerated: 1,
   missing: ['b'],
   nonVoting: ['c'],
   eventLoopDelay: { delayMs: 300, suggestedTimeoutMs: 5_000 },
 };
 
-test('the fields that a state reply omits get neutral values', () => {
-  expect(decodeVotingStatus({ ip: 'a' })).toEqual({
+const NODE = { ip: 'a', rejoining: false, votes: true, members: [] };
+const GROUP_REPORT = {
+  uptimeMs: 9_000,
+  leaderTimeoutMs: 1_000,
+  leaderless: [{ name: 'eu', isNew: true }],
+  isBehind: true,
+  unopened: [{ ip: 'b', names: ['us'] }],
+};
+const HOST = {
+  ip: 'a',
+  rejoining: false,
+  members: [],
+  groups: 3,
+  leads: 2,
+  leaderless: 1,
+  groupReport: GROUP_REPORT,
+};
+
+test('the fields that a bare controller omits get neutral values', () => {
+  expect(decodeVotingStatus(NODE)).toEqual({
     ip: 'a',
     isHost: false,
     groups: 0,
@@ -20,12 +38,11 @@ test('the fields that a state reply omits get neutral values', () => {
     groupReport: null,
     leader: null,
     rejoining: false,
-    votes: null,
+    votes: true,
     isLearner: null,
     startupWaitMs: 0,
     revision: null,
-    memberIds: null,
-    members: null,
+    members: [],
     health: null,
     jobFaults: [],
     unreached: [],
@@ -44,25 +61,23 @@ test("every field of a node's state reply is decoded", () => {
     members: [{ ip: 'a', priority: 2, observer: true }],
     health: HEALTH,
   };
-  expect(decodeVotingStatus(reply)).toMatchObject({ ...reply, isHost: false, memberIds: ['a'] });
+  expect(decodeVotingStatus(reply)).toMatchObject({ ...reply, isHost: false });
 });
 
 test("every field of a host's state reply is decoded", () => {
-  const groupReport = {
-    uptimeMs: 9_000,
-    leaderTimeoutMs: 1_000,
-    leaderless: [{ name: 'eu', isNew: true }],
-    isBehind: true,
-    unopened: [{ ip: 'b', names: ['us'] }],
-  };
-  const reply = { ip: 'a', groups: 3, leads: 2, leaderless: 1, groupReport };
-  expect(decodeVotingStatus(reply)).toMatchObject({ ...reply, isHost: true });
+  expect(decodeVotingStatus(HOST)).toMatchObject({ ...HOST, isHost: true, votes: null });
 });
 
-test('the state reply of an older version yields its member ids and its health summary', () => {
-  const reply = { ip: 'a', peers: [{ ip: 'a' }, { ip: 'b' }], health: SUMMARY };
-  const { memberIds, health, jobFaults } = decodeVotingStatus(reply);
-  expect([memberIds, health, jobFaults]).toEqual([['a', 'b'], SUMMARY, []]);
+test.each([
+  ['members', NODE],
+  ['votes', NODE],
+  ['members', HOST],
+  ['leaderless', HOST],
+  ['groupReport', HOST],
+])('a state reply without `%s` is rejected', (name, reply) => {
+  expect(() => decodeVotingStatus({ ...reply, [name]: undefined })).toThrow(
+    expect.objectContaining({ code: 'BAD_REPLY', message: expect.stringContaining(name) }),
+  );
 });
 
 test('a job fault keeps its state and its names, but not its message', () => {
@@ -72,5 +87,5 @@ test('a job fault keeps its state and its names, but not its message', () => {
     { state: 'failed', schedule: 'report', group: 'eu' },
   ];
   const jobFaults = faults.map((fault) => ({ ...fault, message: "see this node's log" }));
-  expect(decodeVotingStatus({ ip: 'a', health: { ...HEALTH, jobFaults } }).jobFaults).toStrictEqual(faults);
+  expect(decodeVotingStatus({ ...NODE, health: { ...HEALTH, jobFaults } }).jobFaults).toStrictEqual(faults);
 });

@@ -123,7 +123,7 @@ describe("when a node's store is empty,", () => {
   test.each<[string, Partial<PeerReply>, string]>([
     ['may hold data', { term: 1 }, 'learner'],
     ['holds no data', { term: 1, blank: true }, 'empty'],
-    ['runs an older version at term 0', {}, 'empty'],
+    ['omits `blank` at term 0', {}, 'empty'],
     ['has an empty store but knows a term', { ...EMPTY, term: 1 }, 'empty'],
     ['founded the cluster together with the node', { term: 1, founder: true }, 'empty'],
     [

@@ -104,8 +104,8 @@ test('a learner keeps following the leader even if an old member list names the 
   const log = listing([voter(A, 7)]).datums.after(0, Infinity);
   const fixture = new RegistryFixture({ stored: { ...disk(1, log), learner: 5 } as ReturnType<typeof disk> });
   const data = { prev: rev('1/1'), batches: [], committed: rev('1/1'), membersRevision: rev('1/9') };
-  // The id of the node that created the cluster is 0 (unknown) in this heartbeat, because an older version
-  // lost the id in a membership change.
+  // The id of the node that created the cluster is 0 (unknown) in this heartbeat, because the stored
+  // member list has none.
   const heartbeat = beat(B, 1, { data, founder: { ip: A, id: 0 } });
   expect(fixture.node.core.receivedBeat(heartbeat, fixture.cluster.now).data?.ok).toBe(true);
 });

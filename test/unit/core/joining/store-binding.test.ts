@@ -28,7 +28,7 @@ describe('when a quorum is counted,', () => {
       { store: ORIGINAL_STORE },
       false,
     ],
-    ['a reply from an older raftbeat version counts, although it has no store id', { learner: 7 }, {}, true],
+    ['a reply without a store id counts', { learner: 7 }, {}, true],
     [
       "a reply from a member's old store does not count while that member is being readmitted",
       { learner: 7, readmit: 8 },
@@ -36,7 +36,7 @@ describe('when a quorum is counted,', () => {
       false,
     ],
     [
-      'a reply from an older raftbeat version does not count while its sender is being readmitted',
+      'a reply without a store id does not count while its sender is being readmitted',
       { readmit: 8 },
       {},
       false,

@@ -132,30 +132,3 @@ test('checkVoters names each voter that has no leader, but no observer', async (
   for (const ip of [A, C])
     expect((await check(ip)).problems).toEqual([`${A} has no leader`, `${B} has no leader`]);
 });
-
-describe('beside an older host that reports no uptime and lacks a new group, checkVoters', () => {
-  async function upgrading() {
-    const cluster = new HostCluster([A, B, C], { groups: 1 });
-    await cluster.elect();
-    const alter = (reply: unknown) => ({ ...Object(reply), groupReport: undefined });
-    cluster.network.treatType('state', (_, to) => (to === C ? { does: 'carry', alter } : null));
-    for (const ip of [A, B]) cluster.group(ip, 'added');
-    await cluster.advance(3 * L);
-    return { cluster, site: cluster.site(A), result: checkVoters(cluster.site(A).raft) };
-  }
-
-  test('gives that host one more election timeout to open it', async () => {
-    const { cluster, result } = await upgrading();
-    const since = cluster.now;
-    expect(await cluster.world.settle(result, L + H)).toEqual(PASSED);
-    expect(cluster.now - since).toBeGreaterThan(L);
-  });
-
-  test('ends that wait on stop()', async () => {
-    const { cluster, site, result } = await upgrading();
-    await cluster.advance(H);
-    await cluster.stop(site);
-    expect(await cluster.world.settle(result, 1)).toEqual(stopped(A));
-    expect(site.process.timers).toBe(0);
-  });
-});

@@ -13,8 +13,7 @@ test.each(KINDS)('on %s, only the strict gate counts a failed call', async (kind
       findingOf('spare', Promise.reject(new Error('down'))),
       ...[B, A, C].map((ip) => findingOf(ip, network.receive(ip, { type: 'state' }))),
     ]);
-  const judge = (isStrict: boolean) =>
-    world.settle(judgeVoters({ queryAll, delay: async () => {}, isStrict }), L);
+  const judge = (isStrict: boolean) => world.settle(judgeVoters({ queryAll, isStrict }), L);
   const failedCall = expect.stringContaining(`${B} has not been able to call ${C}`);
   expect(await judge(false)).toMatchObject({
     problems: [],

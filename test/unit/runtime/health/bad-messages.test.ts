@@ -301,14 +301,12 @@ test.each([
   ['a number', 7],
   ['undefined', undefined],
 ])('a key that is %s fails readDatum on a follower, and the transport is not blamed', async (_what, key) => {
-  const { cluster, leader, followers } = await registryCluster();
-  const [{ node, ip }] = followers;
+  const { cluster, followers } = await registryCluster();
+  const [{ node }] = followers;
   await expect(cluster.settle(node.readDatum(key as string))).rejects.toMatchObject({
     code: 'BAD_REQUEST',
     message: expect.stringMatching(/^key must be a string of at most 1024 characters, got /),
   });
   expect(await cluster.settle(node.readDatum('x'.repeat(1_024)))).toBeNull();
-  // An older release forwards the key.
-  expect(await leader.transport.receive?.({ type: 'read', key }, ip)).toMatchObject({ code: 'BAD_REQUEST' });
   expect(cluster.peers.flatMap(({ events }) => events)).not.toContain('warning BAD_MESSAGE');
 });

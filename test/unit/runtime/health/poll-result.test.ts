@@ -15,7 +15,14 @@ const at = (seq: number) => ({ revision: { term: 1, seq } });
  */
 function poll(ids: string, reply: object, own: Partial<MemberStatus> = {}, code?: RaftErrorCode) {
   const self = { ...statusOf('a'), ...at(5), ...own };
-  const status = decodeVotingStatus({ ip: 'b', members: [...ids].map(member), ...at(5), ...reply });
+  const status = decodeVotingStatus({
+    ip: 'b',
+    rejoining: false,
+    votes: true,
+    members: [...ids].map(member),
+    ...at(5),
+    ...reply,
+  });
   const problem = code === undefined ? null : { code, message: '', sinceMs: 7 };
   return { self, peer: withPollResult({ ...statusOf('b'), problem }, { status, problem: null }, self) };
 }
@@ -24,7 +31,7 @@ test.each([
   ['has an empty store', 'abc', { rejoining: true }, 'emptyStore'],
   ['has removed itself', 'ac', { isLearner: false }, 'removed'],
   ['is a learner with an old member list', 'ac', { isLearner: true }, 'lostData'],
-  ['runs an older version', 'ac', {}, 'lostData'],
+  ['does not say whether it is a learner', 'ac', {}, 'lostData'],
   ['has stepped down after founding a second cluster', 'abc', { isLearner: false }, 'lostData'],
 ])('a poll shows why a peer does not vote if the peer %s', (_, ids, reply, reason) => {
   expect(poll(ids, { votes: false, ...reply }).peer.noVote).toBe(reason);
