@@ -21,7 +21,7 @@ test('a failed poll tells how long ago the failures began', async () => {
 });
 
 test('the result of an old poll is not used', async () => {
-  const { world, poller } = setUp(async () => ({ ip: B }));
+  const { world, poller } = setUp(async () => ({ ip: B, rejoining: false, votes: true, members: [] }));
   await poller.poll(B);
   await world.advance(2 * L);
   expect(poller.resultOf(B)?.status?.ip).toBe(B);
