@@ -31,8 +31,7 @@ export function showJobs(view: View): void {
     !isLeaderless && describeAttention(troubledMembersOf(members).length, 'member'),
   ].filter(Boolean);
   const waiting = isHandingOver(report) ? 'Handing over leadership' : 'Waiting for a leader';
-  const calm =
-    members?.unknownReason === undefined ? 'No problems reported' : 'The members’ state is unknown';
+  const calm = members?.failuresTolerated === null ? 'The members’ state is unknown' : 'No problems reported';
   show('verdict', alarms.join('; ') || (isLeaderless ? waiting : calm));
   find('verdict').classList.toggle('alarm', alarms.length > 0);
   show('unreadable', ...unreadable.map((text) => html('p', 'error', text)));

@@ -28,7 +28,7 @@ async function open(service: Service, mayControl = true) {
 
 /** Stops the page's timers, so that only an action can cause a poll. */
 async function freeze(page: Page): Promise<void> {
-  await page.clock.pauseAt((await page.evaluate<number>('Date.now()')) + 500);
+  await page.clock.pauseAt((await page.evaluate<number>('Date.now()')) + 60_000);
 }
 
 test('the alarm clears once both of two lost runs have been run again', async () => {

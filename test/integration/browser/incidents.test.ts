@@ -4,6 +4,7 @@ import type { RequestListener } from 'node:http';
 import type { Page } from 'playwright-core';
 import { dashboard } from 'raftbeat/dashboard';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
+import { LiveDashboard, texts, until } from '../../support/dashboard/live-page.js';
 import { listen } from '../../support/dashboard/proxy.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { fail } from '../../support/schedules/schedule-cluster.js';
@@ -13,9 +14,6 @@ import { closeBrowser, openPage } from '../../support/servers/chromium.js';
 afterAll(closeBrowser);
 
 const handlerOf = ({ raft }: Instance) => dashboard(raft, { authorize: () => true, controls: true });
-const texts = (page: Page, selector: string) => page.locator(selector).allInnerTexts();
-const until = (page: Page, selector: string, hasText: string | RegExp) =>
-  page.locator(selector, { hasText }).waitFor();
 
 async function open(handler: RequestListener) {
   const server = { handler };
@@ -99,7 +97,7 @@ test('without a quorum, shows the cause and the next step, and folds recovery aw
   const [survivor, other] = service.followers;
   for (const instance of [service.leader, other]) service.kill(instance);
   await service.runTo(18);
-  const { page } = await open(handlerOf(survivor));
+  const { page } = await open(new LiveDashboard(service, survivor.raft).listener);
   await until(page, '#leader', 'No leader');
   expect(await texts(page, '#health, #next-step')).toEqual([
     'No peer answers, so this node may be the one that is cut off. No quorum: 1 of 3 voters can vote, and an election needs 2.',

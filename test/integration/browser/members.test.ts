@@ -42,8 +42,6 @@ describe.each(TARGETS)('the page of a %s that follows', (name, kind, targetOf) =
     );
     expect(await page.innerText('#verdict')).toBe('1 member needs attention');
     expect(await roleOf(page, victim)).toEqual(inTable('not responding'));
-    if (process.env['SCREENSHOTS'])
-      await page.screenshot({ path: `${process.env['SCREENSHOTS']}/dead-member-${name}.png` });
   });
 
   test('shows the members as unknown if the leader does not answer', async () => {
