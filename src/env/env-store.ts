@@ -17,9 +17,6 @@ const PREFIX = 'raft-';
 /** A state file is smaller than this. The limit keeps a snapshot or an archive from being read. */
 const MAX_STATE_BYTES = 16 * 1024;
 
-const PM2_REMEDY =
-  '. Under pm2, apply the change with "pm2 delete ecosystem.config.cjs && pm2 start ecosystem.config.cjs", because a restart can keep the old variables';
-
 export function readDataDirectory(env: Environment): string {
   const directory = readVariable(env, 'RAFTBEAT_DATA_DIR') ?? DEFAULT_DIRECTORY;
   // Expand `~` here, because a value from a .env file or a systemd unit does not pass through a shell.
@@ -27,7 +24,6 @@ export function readDataDirectory(env: Environment): string {
 }
 
 interface Placement {
-  readonly env: Environment;
   /** As it was configured, so it can be relative. */
   readonly directory: string;
   readonly ip: string;
@@ -50,8 +46,7 @@ export class EnvStore extends FileStore {
   /** @throws RaftError `BAD_OPTION` before anything is written, or an error of `FileStore` */
   override async open(ip: string, lost?: (error: RaftError) => void): Promise<Stored | null> {
     const problem = (await isMissing(this.path)) ? await this.#whyNotHere() : null;
-    if (problem !== null)
-      refuseOutsideDevelopment(problem + (this.#placement.env['NODE_APP_INSTANCE'] ? PM2_REMEDY : ''));
+    if (problem !== null) refuseOutsideDevelopment(problem);
     return super.open(ip, lost);
   }
 

@@ -57,7 +57,7 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
     ...(timeout && { leaderTimeoutMs: parseDuration('RAFTBEAT_TIMEOUT_MS', timeout, 10) }),
     ip,
     members: members ?? [ip],
-    store: given.store ?? new EnvStore({ env, directory, ip, members: members === undefined ? [ip] : ids }),
+    store: given.store ?? new EnvStore({ directory, ip, members: members === undefined ? [ip] : ids }),
     preset: given.preset ?? 'service',
     stopOnSignals: given.stopOnSignals ?? true,
   };

@@ -20,3 +20,10 @@ test.for([undefined, '', 'production', 'staging', 'dev', 'latest'])(
     );
   },
 );
+
+test('under pm2, a refusal says how to apply a changed variable', () => {
+  vi.stubEnv('NODE_ENV', undefined).stubEnv('NODE_APP_INSTANCE', '0');
+  expect(() => refuseOutsideDevelopment('there is no secret. Set one')).toThrow(
+    /^there is no secret\. Set one\. Under pm2, .*"pm2 delete .* && pm2 start .*NODE_ENV=development$/,
+  );
+});
