@@ -37,6 +37,9 @@ const scopes = new WeakMap<Pool, Scope>();
  * settings and hooks. If the pool has no `error` listener, raftbeat adds one when it queries the pool, so
  * that a database restart does not crash the process.
  *
+ * It calls `pool.connect()`, so Neon's serverless driver needs WebSockets, even with `poolQueryViaFetch`. A
+ * query can have several statements, so a wrapper of `client.query()` must accept an array of results.
+ *
  * @param pool a `Pool` from the `pg` package, connected to the primary server
  * @param name the row's key, 1 to 500 characters. Use a separate name for each election, and for each
  *   service's schedules

@@ -26,7 +26,7 @@ export type Incoming =
   | { readonly kind: 'signed'; readonly envelope: Envelope; readonly text: SignedText }
   | { readonly kind: 'reformatted'; readonly envelope: Envelope };
 
-/** Renames `frame`, so that releases without signing neither obey the message nor fail to parse it. */
+/** Renames `frame`, so that a reader that cannot check signatures neither obeys the message nor fails to parse it. */
 export function bodyOf({ from, process, to, frame }: BusMessage): string {
   return JSON.stringify({ from, process, to, signed: frame }).slice(1);
 }

@@ -71,7 +71,7 @@ export class StatusPage {
     const isRefused =
       'code' in reply ? ['UNAUTHORIZED', 'UNSUPPORTED'].includes(reply.code) : !('kind' in reply);
     if (request.action !== undefined || !isRefused) return reply;
-    // An application's wrapper of `receive` has copied or rejected the request, or the node is of an older release.
+    // An application's wrapper of `receive` has copied or rejected the request.
     const metrics = await this.#receive({ type: 'metrics' }, CLIENT_NAME);
     return 'code' in metrics
       ? metrics
