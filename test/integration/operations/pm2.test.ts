@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -99,3 +99,30 @@ test.skipIf(!(await hasPm2()))('pm2 restarts a cluster-mode worker whose start h
     rmSync(folder, { recursive: true, force: true });
   }
 });
+
+test.skipIf(!(await hasPm2()))(
+  "after a refusal, the error's pm2 commands give every worker the corrected variables",
+  async () => {
+    const { folder, pm2, app } = await newSite(3);
+    const configure = (env: object) => {
+      const apps = [{ ...app, env: { ...app.env, ...env }, log_file: 'log', merge_logs: true }];
+      writeFileSync(join(folder, 'ecosystem.config.cjs'), `module.exports = ${JSON.stringify({ apps })};`);
+    };
+    const log = () => readFileSync(join(folder, 'log'), 'utf8');
+    try {
+      await buildProgram(join(ROOT, 'examples/deployment/service.ts'), join(folder, 'service.mjs'));
+      configure({ RAFTBEAT_DATA_DIR: 'data' });
+      await pm2('start', 'ecosystem.config.cjs');
+      await expect.poll(log).toMatch(/must be an absolute path.*"pm2 /);
+      configure({});
+      const [, commands = ''] = /"(pm2 .*?)"/.exec(log()) ?? [];
+      for (const command of commands.split(' && ')) await pm2(...command.split(' ').slice(1));
+      // The first election needs every member.
+      await expect.poll(log).toContain('running the job');
+      expect(existsSync(join(folder, 'data'))).toBe(false);
+    } finally {
+      await pm2('kill');
+      rmSync(folder, { recursive: true, force: true });
+    }
+  },
+);
