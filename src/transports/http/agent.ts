@@ -3,7 +3,7 @@ import { Agent, type RequestOptions } from 'node:http';
 import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
-import { connect } from '../shared/connect.js';
+import { connect, openSocket } from '../shared/connect.js';
 import { systemAddressesOf } from '../shared/dns.js';
 import type { Endpoint } from '../shared/endpoint.js';
 
@@ -61,11 +61,10 @@ export class PeerAgent extends Agent {
   override createConnection(
     options: PeerRequestOptions,
     connected: Attempt['connected'] = () => {},
-  ): Duplex | null | undefined {
-    // nock 14 and msw 2 put their own agent in front of this one, and need a socket at once. Node's socket has no
-    // TLS, so a request that needs TLS must never get it.
-    if (options.agent !== this && this.#tls === null) return super.createConnection(options);
+  ): Socket | undefined {
     const { host, port, requestSignal } = options;
+    // nock 14 and msw 2 put their own agent in front of this one, and need a socket at once.
+    if (options.agent !== this) return openSocket({ host, port }, this.#tls);
     const endpointKey = this.getName({ host, port });
     const abandoned = [...this.#attempts].find(
       (attempt) => attempt.endpointKey === endpointKey && attempt.requestSignal.aborted,

@@ -100,7 +100,7 @@ test.each([
   ['has no port', '127.0.0.1:A,127.0.0.1:B,localhost', 'expected host:port'],
   ['has the scheme https://', '127.0.0.1:A,https://127.0.0.1:B', 'expected host:port'],
   ['is only a scheme', '127.0.0.1:A,127.0.0.1:B,http://', 'expected host:port'],
-  ['is repeated with a scheme', '127.0.0.1:A,localhost:B,http://Localhost:B', 'twice'],
+  ['is repeated with a scheme', '127.0.0.1:A,localhost:B,http://Localhost:B', 'unique node ids'],
 ])('a witness does not start if a member %s', async (_, list, problem) => {
   const { a, b, witness, folder } = await site();
   const ids: Record<string, string> = { ':A': a, ':B': b };

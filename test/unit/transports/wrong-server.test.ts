@@ -5,6 +5,7 @@ import { Agent, createServer, type Server, type ServerResponse } from 'node:http
 import * as https from 'node:https';
 import { syncBuiltinESMExports } from 'node:module';
 import { Socket } from 'node:net';
+import timers from 'node:timers/promises';
 import { beforeEach, describe, expect, type MockInstance, test, vi } from 'vitest';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import type { Transport } from '../../../src/runtime/transport.js';
@@ -189,7 +190,9 @@ describe('If the peer has a host name, after a foreign reply', () => {
     const direct = vi.spyOn(dns.promises.Resolver.prototype, 'resolve4').mockResolvedValue(['127.0.0.2']);
     const answer = gate();
     const { server, used, from } = await afterForeignReply(() => answer.shut.then(() => LOOPBACK));
-    // A new connection shares the pending lookup, and falls back on a direct query.
+    // A new connection shares the pending lookup, finds it slow at once, and falls back on a direct query.
+    vi.spyOn(timers, 'setTimeout').mockResolvedValue(null);
+    syncBuiltinESMExports();
     expect(await addressesOf('billing-0.test')).toEqual(MOVED);
     expect(direct).toHaveBeenCalledOnce();
     answer.open();
@@ -254,7 +257,9 @@ describe('With a library that mocks HTTP,', () => {
   });
 
   test('a request that needs TLS never gets a plain socket', async () => {
-    expect(await connectThroughMock(newAgent(member()), https.createServer(member()))).toBeUndefined();
+    const socket = await connectThroughMock(newAgent(member()), https.createServer(member()));
+    await once(socket as Socket, 'secureConnect');
+    expect(socket).toMatchObject({ encrypted: true, authorized: true });
   });
 });
 
