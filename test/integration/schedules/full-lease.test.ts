@@ -28,15 +28,19 @@ async function run(count: number, nameLength: number, history: 'full' | 'none') 
 }
 
 test.each([
-  [200, 256, true],
-  [300, 3, true],
-  [500, 50, false],
+  [200, 256, false],
+  [300, 3, false],
+  [500, 50, true],
 ])(
   '%i failing schedules with names of %i characters fit, with no extra write',
-  async (count, nameLength, hasRoom) => {
+  async (count, nameLength, isFull) => {
     const [full, none] = [await run(count, nameLength, 'full'), await run(count, nameLength, 'none')];
     expect([full.swaps, full.attempts]).toEqual([none.swaps, none.attempts]);
     expect(Buffer.byteLength(full.text)).toBeLessThanOrEqual(Math.max(MAX_VALUE_BYTES, none.text.length));
-    expect(full.text.includes('éé')).toBe(hasRoom);
+    expect(full.text).toContain('éé');
+    expect(
+      MAX_VALUE_BYTES - Buffer.byteLength(full.text) < 1_000,
+      `${none.text.length} bytes without history`,
+    ).toBe(isFull);
   },
 );

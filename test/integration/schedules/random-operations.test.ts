@@ -59,7 +59,8 @@ async function findFailure(violation: RegExp, create: (seed: number) => Operatio
 
 test.each([371, 389, 742])(
   'if the schedule state is deleted, every lost run is still reported (seed %d)',
-  (seed) => new Operations('nodes', seed, undefined, { usesRecord: false }).check(),
+  (seed) =>
+    new Operations('nodes', seed, undefined, { usesRecord: false, retryDelaysMs: [1_000, 2_000] }).check(),
 );
 
 test('a deletion of the state may clear a lost run from the health report at once', () =>
