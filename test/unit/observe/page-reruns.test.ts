@@ -62,7 +62,9 @@ test.each([
 );
 
 test('a run that returned after an abort can be repeated until an attempt completes it', async () => {
-  const service = (await elected('replicas', QUIET)).add({ cron }, (_, instance) => instance.work(300));
+  const service = (await elected('replicas', QUIET)).add({ cron, runLeaseMs: 0 }, (_, instance) =>
+    instance.work(300),
+  );
   await service.runTo(10.1);
   await service.stop(service.leader);
   await service.runTo(15);
@@ -72,7 +74,9 @@ test('a run that returned after an abort can be repeated until an attempt comple
 });
 
 test("a run is refused while its retry outlives a former leader's late success", async () => {
-  const service = (await elected('replicas', QUIET)).add({ cron }, (_, instance) => instance.work(8_000));
+  const service = (await elected('replicas', QUIET)).add({ cron, runLeaseMs: 0 }, (_, instance) =>
+    instance.work(8_000),
+  );
   await service.runTo(10.1);
   await service.finish<unknown>(service.leader.raft.resign());
   await service.runTo(18.2);
