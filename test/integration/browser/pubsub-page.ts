@@ -1,10 +1,11 @@
 // Runs in the browser. Its bus delivers an ArrayBuffer, and no echo.
-import { RaftNode } from 'raftbeat';
+import { MemoryStore, RaftNode } from 'raftbeat';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
 function createTransport(): PubSubTransport {
   const channel = new BroadcastChannel('raft');
   return new PubSubTransport({
+    unauthenticated: true, // a browser cannot sign
     maxMessageBytes: 4_000,
     publish: (text) => channel.postMessage(new TextEncoder().encode(text).buffer),
     subscribe(onMessage) {
@@ -22,7 +23,9 @@ function nextLeader(nodes: readonly RaftNode[]): Promise<RaftNode> {
 
 export async function failOver(): Promise<{ leaders: string[]; warnings: string[] }> {
   const members = ['a', 'b', 'c'];
-  const nodes = members.map((ip) => new RaftNode({ ip, members, transport: createTransport() }));
+  const nodes = members.map(
+    (ip) => new RaftNode({ ip, members, transport: createTransport(), store: new MemoryStore() }),
+  );
   const warnings: string[] = [];
   for (const node of nodes) node.on('warning', ({ code }) => warnings.push(code));
   const [first] = await Promise.all([nextLeader(nodes), ...nodes.map((node) => node.start())]);
