@@ -38,7 +38,7 @@ async function resume(fixture: string, options: Partial<RaftNodeOptions> = {}): 
   for (const node of cluster.nodes.values()) {
     expect(node.members).toMatchObject(members);
     expect(node.members.map((member) => Reflect.get(member, 'learner'))).toEqual(storeIdsIn(stored[A]!.data));
-    expect(node.keys().sort()).toEqual(data.map(({ key }) => key).sort());
+    expect(node.keys().toSorted()).toEqual(data.map(({ key }) => key).sort());
     expect(data.map(({ key }) => node.getDatum(key))).toMatchObject(data);
   }
   return cluster;

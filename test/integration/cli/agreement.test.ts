@@ -6,7 +6,7 @@ function answer(ip: string, leader: string | null, term = 3, rejoining = false):
   const state = leader === ip ? 'LEADER' : 'FOLLOWER';
   return {
     url: `http://${ip}`,
-    view: { ip, state, term, leader, isLeader: leader === ip, rejoining, members: [] },
+    view: { ip, state, term, leader, isLeader: leader === ip, rejoining, votes: true, members: [] },
   };
 }
 
