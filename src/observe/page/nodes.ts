@@ -84,8 +84,10 @@ function cell(label: string, text: string | false): Element {
 }
 
 /** Whether the leader has had no response from this peer for an election timeout. */
-function isSilent({ metrics, node, isLeading, nowMs }: Cluster, { silentMs }: Peer): boolean {
-  return isLeading && (silentMs ?? nowMs - (node?.leaderSinceMs ?? nowMs)) > metrics.leaderTimeoutMs;
+function isSilent({ metrics, node, isLeading, nowMs }: Cluster, { silentMs, isSelf }: Peer): boolean {
+  return (
+    isLeading && !isSelf && (silentMs ?? nowMs - (node?.leaderSinceMs ?? nowMs)) > metrics.leaderTimeoutMs
+  );
 }
 
 function roleOf(cluster: Cluster, peer: Peer): Label {

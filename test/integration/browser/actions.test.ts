@@ -98,6 +98,7 @@ test('after a proxy’s 503, an action shows at once, and polling is soon back t
   await until(page, '.status', 'paused');
   await page.clock.resume();
   await until(page, '#link-text', /^live$/);
+  expect(await texts(page, '.status, #counts')).toEqual(['1 schedule: 1 paused.', 'paused']);
 });
 
 test('the result of an action expires', async () => {

@@ -54,21 +54,20 @@ describe.each(TARGETS)('the page of a %s that follows', (name, kind, targetOf) =
     for (const peer of [service.leader, other]) expect(await roleOf(page, peer)).toEqual(inTable('unknown'));
   });
 
-  test('does not blame a live peer during an election, although a call to it failed at startup', async () => {
+  test('does not blame a live peer during an election, although an earlier call to it failed', async () => {
     const service = await elected(kind);
     const { leader } = service;
-    const [follower, other] = service.followers;
-    // After a restart, the follower calls its peers, and finds one of them unreachable.
-    const heal = service.network.treat((from, to) => (from === follower.ip && to === other.ip ? LOSE : null));
-    await service.stop(follower);
-    const survivor = service.launch(follower.ip);
-    await service.runTo(9);
+    const [survivor, other] = service.followers;
+    // Its calls fail while it campaigns, and as a follower it never calls that peer again.
+    const heal = service.network.isolate(survivor.ip);
+    await service.runTo(10);
+    heal();
+    await service.runTo(15);
     service.kill(leader);
-    // Hold the election back, and lose no further call before the page looks.
+    // Hold the election back, so that the page sees it.
+    service.network.treat((_from, _to, { type }) => (type === 'state' ? null : LOSE));
     const isBlamed = () => survivor.process.metrics().health.missing.includes(other.ip);
     expect(await service.world.until(isBlamed, 5_000)).toBe(true);
-    heal();
-    service.network.treat((_from, _to, { type }) => (type === 'state' ? null : LOSE));
     const { page } = await open(service, survivor);
     expect(isBlamed()).toBe(true);
     expect(await page.textContent('.summary')).not.toContain(other.ip);
@@ -103,3 +102,14 @@ test.each([...TARGETS, ['replica', 'replicas', ({ raft }: Instance) => raft] as 
     expect(await claims()).toEqual(before);
   },
 );
+
+test('the page of a leader blames only the dead member', async () => {
+  const service = await elected('nodes');
+  const { leader, followers } = service;
+  service.kill(followers[0]);
+  await service.runTo(10);
+  const page = await visit(await listen(new LiveDashboard(service, leader.raft).listener));
+  const roles = await Promise.all([leader, ...followers].map((instance) => roleOf(page, instance)));
+  expect(roles.flat()).toEqual(['leader', 'not responding', 'follower']);
+  expect(await page.innerText('#verdict')).toBe('1 member needs attention');
+});
