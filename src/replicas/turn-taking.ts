@@ -78,7 +78,7 @@ export class TurnTaking {
 
   /**
    * Whether leadership is wasted on this replica. It then counts as having a failed job. A replica with a live job
-   * does not, because a follower asks for its turn even if that job has failed there without `retry`.
+   * does not, because a follower asks for its turn even if that job has failed there with `retry: false`.
    */
   get #cannotWork(): boolean {
     const { endedPools, policy } = this.#options;

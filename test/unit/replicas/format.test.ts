@@ -1,4 +1,4 @@
-// These samples are leases as release 0.3.0 stores them. Every later release must honor them: add samples,
+// These samples are leases in format 1. Every release must honor them: add samples,
 // but never edit one.
 import { expect, test } from 'vitest';
 import { ReplicaCluster } from '../../support/virtual/replica-cluster.js';

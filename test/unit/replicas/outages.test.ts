@@ -158,7 +158,7 @@ describe('a leading replica', () => {
     await Promise.all([resigned, world.run(TIMEOUT)]);
   });
 
-  test('emits an error event when a job with `retry` fails', async () => {
+  test('emits an error event when a job fails', async () => {
     const world = new ReplicaCluster();
     const [{ replica }] = await world.pair();
     const [onError, cause] = [vi.fn(), new Error('no invoices')];

@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type DedicatedRecord, inPostgres, Replica, type SharedRecord } from 'raftbeat/replicas';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
+import { outcome } from '../../support/promises.js';
 import { FakeClient, FakePool, failing, LendingPool, never, PUBLIC, withoutTable } from './fake-pg.js';
 
 const call = { signal: new AbortController().signal };
@@ -318,11 +319,11 @@ describe('a connection outside the pool', () => {
       const onError = vi.fn();
       const pool = new FakePool().on('connect', (client) => listener(client, onError));
       pool.answer = (_, text) => (text === 'SELECT 1 / 0' ? failing(code)() : nextTurn());
-      const outcome = await dedicated(pool)
+      const result = await dedicated(pool)
         .read(call)
         .catch((error) => error.code);
       await nextTurn();
-      return { outcome, listenerSaw: onError.mock.calls.map(([error]) => error.code) };
+      return { outcome: result, listenerSaw: onError.mock.calls.map(([error]) => error.code) };
     }
 
     test.each(['22012', 'P0001'])(
@@ -446,7 +447,7 @@ describe('a missing table', () => {
       await timeOut(pooled(pool));
     }
     allowOneLogin();
-    expect(await pooled(pool).read(call)).toBeNull();
+    expect(await outcome(pooled(pool).read(call))).toBe('resolved');
   });
 
   test('that the role may not create is used as soon as an administrator has created it', async () => {

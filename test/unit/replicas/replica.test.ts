@@ -27,6 +27,17 @@ const FORMAT_1 = {
 describe('replica election', () => {
   test.each(RULE_NAMES)('%s', (name) => expectToPass(() => checkRule(name)));
 
+  test.each([undefined, 'production'])(
+    'needs no store, member list or secret with NODE_ENV=%s',
+    async (name) => {
+      vi.stubEnv('NODE_ENV', name);
+      cleanups.push(() => vi.unstubAllEnvs());
+      const world = new ReplicaCluster();
+      const [leader, follower] = await world.pair();
+      expect([leader.replica.isLeader(), leader.warnings, follower.warnings]).toEqual([true, [], []]);
+    },
+  );
+
   test.each([1, 2, 3, 4])('the replicas recover from random failures (seed %i)', async (seed) => {
     expect(await runChaos(seed)).toBeGreaterThan(1);
   });

@@ -8,8 +8,8 @@ const fail = (): Promise<never> => Promise.reject(new Error('the pool is closed'
 const ignore = (): void => {};
 
 /**
- * Starts replicas that poll at random offsets. A `retry` job works only on the one labeled `able`, where another job
- * has failed. `leaders` lists the leaders from the moment when the others register the `retry` job.
+ * Starts replicas that poll at random offsets. A retried job works only on the one labeled `able`, where another job
+ * has failed. `leaders` lists the leaders from the moment when the others register the retried job.
  */
 async function withOneAbleReplica(size: number, seed: number) {
   const cluster = new ReplicaCluster(seed);
