@@ -188,8 +188,8 @@ const PARTS: Readonly<Record<string, Part>> = {
   browser: {
     about:
       'an election in a browser, the status page, the playground and the documentation site with its API reference',
-    needs: 'chromium',
-    minutes: 3,
+    needs: 'chromium, nginx',
+    minutes: 4,
     folders: ['integration/browser', 'integration/playground'],
   },
   disks: {
