@@ -12,10 +12,11 @@ const tslog4 = (type, Tslog = Tslog4) => new Tslog({ type, maskValuesRegEx: [KEY
 const tslog5 = (type, Tslog = Tslog5) => new Tslog({ type, mask: { regex: [KEY] } });
 const fromMethod = (at) => ({ info: at('info'), warn: at('warn'), error: at('error') });
 const wrapped = (log) => fromMethod((level) => log[level].bind(log));
+const adapted = (log) => fromMethod((level) => (fields, message) => log[level](message, fields));
 const messageFirst = (Tslog) =>
   class extends Tslog {
-    error(message) {
-      return super.error(`[billing] ${message}`);
+    error(message, fields) {
+      return super.error(`[billing] ${message}`, fields);
     }
   };
 
@@ -24,8 +25,8 @@ const LOGGERS = {
   tslog5,
   'tslog4-child': (type) => tslog4(type).getSubLogger({ name: 'jobs' }),
   'tslog5-child': (type) => tslog5(type).getSubLogger({ name: 'jobs' }),
-  'tslog4-message-first': (type) => tslog4(type, messageFirst(Tslog4)),
-  'tslog5-message-first': (type) => tslog5(type, messageFirst(Tslog5)),
+  'tslog4-message-first': (type) => adapted(tslog4(type, messageFirst(Tslog4))),
+  'tslog5-message-first': (type) => adapted(tslog5(type, messageFirst(Tslog5))),
   'tslog4-wrapped': (type) => wrapped(tslog4(type)),
   'tslog5-wrapped': (type) => wrapped(tslog5(type)),
   pino: () => pino({ redact: { paths: ['msg', 'stack'], censor: mask } }),

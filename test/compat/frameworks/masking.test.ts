@@ -10,30 +10,18 @@ beforeAll(async () => {
 }, 280_000);
 afterAll(() => project.remove());
 
-async function expectMasked(logger: string): Promise<string> {
-  const output = await project.exec(process.execPath, 'main.mjs', ...logger.split(' '));
-  expect(output).toContain('the bank refused [***]');
-  expect(output).toContain('JOB_FAILED');
-  expect(output).not.toContain('key-4711');
-  return output;
-}
-
 const inBothFormats = (...names: string[]) => names.flatMap((name) => [`${name} json`, `${name} pretty`]);
 
 test.each([
   ...inBothFormats('tslog4', 'tslog5', 'tslog4-child', 'tslog5-child'),
-  ...inBothFormats('tslog4-message-first', 'tslog5-message-first'),
+  ...inBothFormats('tslog4-message-first', 'tslog5-message-first', 'tslog4-wrapped', 'tslog5-wrapped'),
   'pino',
   'bunyan',
   'winston',
   'own',
-])("%s masks a secret in a job's error, and prints no hidden method", async (logger) => {
-  expect(await expectMasked(logger)).not.toMatch(/toJSON|toString/);
+])("%s masks a secret in a job's error", async (logger) => {
+  const output = await project.exec(process.execPath, 'main.mjs', ...logger.split(' '));
+  expect(output).toContain('the bank refused [***]');
+  expect(output).toContain('JOB_FAILED');
+  expect(output).not.toMatch(/key-4711|toJSON|toString/);
 });
-
-test.each(inBothFormats('tslog4-wrapped', 'tslog5-wrapped'))(
-  '%s masks the secret, although raftbeat cannot recognize the logger',
-  async (logger) => {
-    await expectMasked(logger);
-  },
-);

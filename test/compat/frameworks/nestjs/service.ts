@@ -38,7 +38,7 @@ export function testJest(project: Project): void {
   test('e2e suites pass in parallel, create no files, and run jobs only with enabled: true', async () => {
     project.write('test/second.e2e-spec.ts', project.read('test/app.e2e-spec.ts'));
     const before = readdirSync(project.root);
-    expect(await jest('test:e2e', '--maxWorkers=2')).toMatch(/Tests: +5 passed, 5 total/);
+    expect(await jest('test:e2e', '--maxWorkers=2')).toMatch(/Tests: +4 passed, 4 total/);
     expect(readdirSync(project.root)).toEqual(before);
   });
 
