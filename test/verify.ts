@@ -199,7 +199,8 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   upgrades: {
     about: 'the API snapshot, stored formats, and upgrades from the previous release',
-    minutes: 1,
+    needs: 'postgresql for replicas',
+    minutes: 3,
     folders: ['compat/upgrades'],
   },
   operations: {
