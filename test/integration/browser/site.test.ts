@@ -125,7 +125,7 @@ test('the search index links to every heading of the manual', () => {
     .toString()
     .match(/documents\/[^"]+#[^"]+/g);
   const headings = manualPages()
-    .filter((name) => !/^(Changelog|Upgrading_from_0)\./.test(name))
+    .filter((name) => !name.startsWith('Changelog.'))
     .map((name) => `documents/${name}`)
     .flatMap((path) => [...read(path).matchAll(/<h[2-6] id="(.+?)"/g)].map(([, id]) => `${path}#${id}`));
   expect(indexed?.sort()).toEqual(headings.sort());
