@@ -39,7 +39,10 @@ import { OwnCertificate } from './own-certificate.js';
 import { type HttpListener, listenerFor } from './server.js';
 import { TlsReloader } from './tls-reloader.js';
 
-/** The parts of a running transport. */
+/**
+ * The parts of a running transport.
+ * @internal
+ */
 export interface HttpParts {
   /** Overrides Node's limit on URL plus headers, in bytes. */
   readonly maxHeaderSize?: number;

@@ -32,6 +32,7 @@ export type { HttpTlsOptions, HttpTransportOptions } from './options.js';
  * ```
  */
 export class HttpTransport extends BaseHttpTransport {
+  /** @internal */
   protected override assemble(local: string, receive: Receive, settings: HttpSettings): HttpParts {
     return { client: new HttpClient(settings), inbound: new HttpHandler({ ...settings, local, receive }) };
   }

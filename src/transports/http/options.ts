@@ -73,7 +73,7 @@ export interface HttpTransportOptions {
    *
    * @default none, which needs client certificates, `unauthenticated`, or `NODE_ENV` `development` or `test`
    */
-  readonly secret?: string | readonly string[];
+  readonly secret?: string | readonly string[] | undefined;
 
   /**
    * Lets the transport run with neither a `secret` nor client certificates, which is otherwise an error unless

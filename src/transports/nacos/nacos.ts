@@ -69,6 +69,7 @@ export class NacosTransport extends BaseHttpTransport {
     return false;
   }
 
+  /** @internal */
   protected override assemble(
     _local: string,
     receive: Receive,

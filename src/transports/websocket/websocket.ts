@@ -73,6 +73,7 @@ export class WebSocketTransport extends BaseHttpTransport {
     this.#pingMs = Math.min(pingMs, MAX_MS);
   }
 
+  /** @internal */
   protected override assemble(
     local: string,
     receive: Receive,
