@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { MemoryNetwork, RaftNode } from 'raftbeat';
+import { MemoryNetwork, MemoryStore, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ExitSignals } from '../../../src/runtime/process/exit-signals.js';
@@ -243,7 +243,8 @@ test('`stopOnSignals` is off by default, and is rejected in a runtime without th
   await node.start();
   expect(process.listenerCount('SIGTERM')).toBe(before);
   await node.stop();
-  const make = (stopOnSignals: boolean) => () => new RaftNode({ ip: 'a', stopOnSignals });
+  const make = (stopOnSignals: boolean) => () =>
+    new RaftNode({ ip: 'a', store: new MemoryStore(), stopOnSignals });
   vi.stubGlobal('process', undefined);
   expect(make(true)).toThrow('stopOnSignals: expected false');
   expect(make(false)).not.toThrow();
