@@ -17,9 +17,13 @@ export function refuseMisreads(cron: string, timeZone: string): void {
   refuse('timeZone', abbreviationProblem(timeZone));
 }
 
-/** Refuses an expression whose fields, or whose weekday numbers, mean something else where it was written. */
 export function refuseOtherDialects(cron: string): void {
-  refuse('cron', findShiftedFields(cron) ?? numberedWeekdayProblem(fieldsOf(cron)));
+  refuse('cron', findOtherDialect(cron));
+}
+
+/** Describes an expression whose fields, or whose weekday numbers, mean something else where it was written. */
+export function findOtherDialect(cron: string): string | null {
+  return findShiftedFields(cron) ?? numberedWeekdayProblem(fieldsOf(cron));
 }
 
 /** Describes why the first field, which is read as seconds, was probably meant as minutes. */

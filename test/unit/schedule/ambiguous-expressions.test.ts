@@ -91,6 +91,17 @@ test('the suggestion for Quartz weekdays has the days of the same numbers less o
 });
 
 test.each([
+  ['6-2', 'FRI-MON', [0, 1, 5, 6]],
+  ['7-3', 'SAT-TUE', [0, 1, 2, 6]],
+])('the wrapping range %s beside "?" is named %s before it is split', (range, named, weekdays) => {
+  const [suggestion] = suggestions(`0 0 10 ? * ${range}`);
+  expect(suggestion).toBe(`0 0 10 ? * ${named}`);
+  const [, split] = /write \S+ as (\S+)/.exec(refusal(suggestion!))!;
+  const days = times(accepted(`0 0 10 ? * ${split}`)).map((time) => new Date(time).getUTCDay());
+  expect(new Set(days)).toEqual(new Set(weekdays));
+});
+
+test.each([
   '0 0 10 ? * MON#2',
   '0 0 10 ? * */2',
   '0 0 10 * * 1-5',
