@@ -1,5 +1,4 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { TLSSocket } from 'node:tls';
 import { RaftError, textOf } from '../../core/errors.js';
 import { isSameNodeId } from '../../core/node-id.js';
 import type { Receive } from '../../runtime/transport.js';
@@ -110,13 +109,14 @@ export class HttpHandler extends BaseHandler {
   }
 
   /**
-   * Keeps the members' addresses and the names of jobs from the visitors of the application's server.
+   * Keeps the members' addresses and the names of jobs from the visitors of the application's server. A client
+   * certificate does not replace the secret, because that server may accept its customers' too.
    *
-   * @throws RaftError `UNAUTHORIZED` unless the client has signed the request or has a verified certificate
+   * @throws RaftError `UNAUTHORIZED` if the node has a secret, and the request is not signed with it
    */
-  #authenticateRead({ headers, socket }: IncomingMessage, type: string): void {
+  #authenticateRead({ headers }: IncomingMessage, type: string): void {
     const { auth, path } = this.#options;
-    if (auth === null || (socket as Partial<TLSSocket>).authorized === true) return;
+    if (auth === null) return;
     const header = headers[AUTH_HEADER];
     if (header === undefined) {
       const remedy = Object.hasOwn(ROUTES, type)
@@ -129,7 +129,10 @@ export class HttpHandler extends BaseHandler {
     }
     const verified = auth.verify(signableRead(`${path}/${type}`), String(header));
     if (verified === null)
-      throw new RaftError('UNAUTHORIZED', "the request is not signed with this node's secret");
+      throw new RaftError(
+        'UNAUTHORIZED',
+        "the request is not signed with this node's secret, or a proxy has changed its path",
+      );
     auth.admit(verified);
   }
 

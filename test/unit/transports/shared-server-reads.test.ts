@@ -87,12 +87,20 @@ describe.each([
   });
 });
 
-test('a verified client certificate replaces the signature', async () => {
+test('a certificate that the application accepts does not replace the signature', async () => {
   const server = createTlsServer({ ...member(), requestCert: true, rejectUnauthorized: false });
   const address = await listening(server);
   await serve({ server, secret: SECRET }, async () => state(ID), ID);
-  expect((await send(address, '/raft/state', member())).status).toBe(200);
+  expect((await send(address, '/raft/state', member())).status).toBe(401);
   expect((await send(address, '/raft/state', { ca: pem('ca.crt') })).status).toBe(401);
+});
+
+test('without a secret, a server that requires client certificates shows the state to their holders', async () => {
+  const server = createTlsServer({ ...member(), requestCert: true });
+  const address = await listening(server);
+  await serve({ server }, async () => state(ID), ID);
+  expect((await send(address, '/raft/state', member())).status).toBe(200);
+  await expect(send(address, '/raft/state', { ca: pem('ca.crt') })).rejects.toThrow();
 });
 
 test("a node's own port stays open, even if its handler is mounted elsewhere too", async () => {
