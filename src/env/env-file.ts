@@ -17,9 +17,10 @@ const DATA_DIR = 'RAFTBEAT_DATA_DIR';
 
 /** This precedes the other remedies, because a node that starts with the corrected file would not find its store. */
 const MOVE_STORE_FIRST =
-  `do not correct the misread env file before you have moved the store. A node that has run without the intended ${DATA_DIR} ` +
-  'keeps its store under its working directory, in ".raftbeat" or in a directory named after the misread value. Stop ' +
-  'every node that uses that directory, and move its files to the intended one, which must be empty. Then correct the file: ';
+  `do not correct the misread env file before you have found the store. If the intended ${DATA_DIR} already has a store, ` +
+  'move nothing: never overwrite a store. Otherwise, a node that has run keeps its store in ".raftbeat" under its working ' +
+  'directory, or in a directory named after the misread value. Stop every node that uses that directory, and move its ' +
+  'files to the intended one. Then correct the file: ';
 
 /**
  * Checks that raftbeat's variables have arrived as they were written. The error quotes no value, because any

@@ -59,12 +59,12 @@ export class EnvStore extends FileStore {
     if (owners.length > 0 && !owners.some((owner) => members.some((id) => isSameNodeId(id, owner))))
       return (
         `${missing}, only for ids that are not members: "${owners.join('", "')}". A changed port or name would start an empty cluster. ` +
-        'Restore the old ids in RAFTBEAT_MEMBERS. If this node is meant to start empty, set RAFTBEAT_DATA_DIR to the absolute path of a new directory'
+        'If that change was a mistake, restore the old ids in RAFTBEAT_MEMBERS. If this node is meant to start empty, set RAFTBEAT_DATA_DIR to the absolute path of a new directory'
       );
     if (isAbsolute(directory)) return null;
     return (
       `RAFTBEAT_DATA_DIR must be an absolute path: ${missing}, and a new release folder or container would lose one that is created there. ` +
-      "Set it to the directory that has this node's store or, if the node has none, to a directory that deploys keep"
+      'Set it to the directory that has this node\'s store or, if the node has none, to a new one. That directory must outlast every release; see "The data directory" in options.md'
     );
   }
 }

@@ -114,7 +114,7 @@ describe.each([undefined, 'production', 'staging'])('with NODE_ENV=%s', (name) =
     await leaveStore('data', 'b:2');
     const message = await run(join(release, 'data'));
     expect(message).toMatch(
-      /no store for "a:1", only for ids that are not members: "a:2", "b:2"\. .*Restore/,
+      /no store for "a:1", only for ids that are not members: "a:2", "b:2"\. .*restore the old ids/,
     );
     expect(message).not.toContain('move');
   });

@@ -131,9 +131,9 @@ test.each<Environment>([
   { RAFTBEAT_DATA_DIR: 'RAFTBEAT_BIND=7001' },
   { RAFTBEAT_SECRET: `${SECRET}\rRAFTBEAT_DATA_DIR=/data` },
   { '\uFFFD\uFFFDR': '' },
-])('the error about %j says to move the store first, and only to an empty directory', (env) => {
+])('the error about %j says to move the store first, unless the intended directory has one', (env) => {
   expect(rejection(env)).toMatch(
-    /^do not correct .*"\.raftbeat".*Stop every node .* move .* must be empty\. Then/,
+    /^do not correct .* already has a store, move nothing.*Otherwise.*"\.raftbeat".*Stop every node .* move .* Then/,
   );
 });
 
