@@ -4,9 +4,9 @@
 //   Start:  pm2 start ecosystem.config.cjs
 //   Deploy: pm2 reload billing --parallel 1
 // By default pm2 reloads two workers at a time, which loses the quorum for a few seconds.
-// After you change `env`, reload `ecosystem.config.cjs` instead of `billing`, or pm2 keeps the old values. If the
-// workers keep failing, run `pm2 delete ecosystem.config.cjs && pm2 start ecosystem.config.cjs`, because a restart
-// can miss some of them.
+// After you change `env`, run `PM2_CONCURRENT_ACTIONS=1 pm2 reload ecosystem.config.cjs`, because a reload by name
+// keeps the old values, and one by file ignores `--parallel`. To remove a variable, or if the workers keep failing,
+// run `pm2 delete ecosystem.config.cjs && pm2 start ecosystem.config.cjs`, which stops every node.
 module.exports = {
   apps: [
     {

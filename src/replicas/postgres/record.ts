@@ -27,7 +27,7 @@ const NO_SCHEMA =
   "inPostgres requires the `schema` option. For a new service, pass a third argument such as { schema: 'public' }. " +
   'If the service has run before, pass the schema that has its row, because another one would elect a second leader, and repeat or lose scheduled runs. ' +
   'The lease and the schedules can be in different schemas; see "Finding the schema" in postgres.md. ' +
-  `This query lists the rows: ${LIST_ROWS}`;
+  `As a role that can read every schema, list the rows with this query: ${LIST_ROWS}`;
 
 const scopes = new WeakMap<Pool, Scope>();
 
