@@ -44,7 +44,8 @@ export interface DashboardOptions<FrameworkRequest = IncomingMessage> {
    * annotate the parameter to get the type of Express or Fetch. An exception denies the request and emits an
    * `AUTHORIZE_FAILED` warning.
    *
-   * With `controls`, each poll of the page is also checked for `'control'`, and the result shows or hides the buttons.
+   * With `controls`, one GET request of the page per minute is also checked for `'control'`, and the result shows or
+   * hides the buttons.
    *
    * With `express-session`, read `request.session`. With `handler.fetch`, use `request.headers.get('cookie')`.
    */

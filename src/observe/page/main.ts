@@ -2,17 +2,20 @@ import { afterEachAction } from './actions.js';
 import { Answers } from './answers.js';
 import { Backoff, POLL_MS } from './backoff.js';
 import { find, show } from './dom.js';
+import { fetchReport } from './fetch-report.js';
 import { long, moment } from './format.js';
 import { forgetVerdict, showJobs } from './jobs.js';
 import { forgetLeader, showLeader } from './leader.js';
 import { forgetRoles, showNodes } from './nodes.js';
 import type { Report } from './report.js';
 import { showSchedules } from './schedule-list.js';
-import { get, hasToken, setToken } from './server.js';
+import { hasToken, setToken } from './server.js';
 import { showStatistics } from './statistics.js';
 
 /** Longer than a few polls, so that one dead instance behind a load balancer does not make the page blink. */
 const GRACE_MS = 3_000;
+/** A follower shows the effect of an action only once it has heard from its leader. */
+const FOLLOWER_LAG_MS = 2_000;
 
 const answers = new Answers();
 const backoff = new Backoff();
@@ -30,22 +33,35 @@ async function poll(): Promise<void> {
   const turn = ++polls;
   if (document.hidden) return rest();
   const startedAtMs = performance.now();
-  const reply = await get<Report>();
+  const reply = await fetchReport();
   if (turn !== polls) return;
   if (!reply.ok && reply.kind === 'token') return askForToken();
   find('login').hidden = true;
-  if (reply.ok) {
-    const intervalMs = backoff.afterSuccess();
-    pollTimer = setTimeout(poll, startedAtMs + intervalMs - performance.now());
-    failure = null;
-    return render(reply.body, intervalMs);
-  }
+  if (reply.ok) return accept(reply.body, startedAtMs);
   const delayMs = backoff.afterFailure(reply);
   if (delayMs < Infinity) pollTimer = setTimeout(poll, delayMs);
   // A stored token would replace the browser's Basic credentials after the reload, too.
   if (reply.status === 401) setToken(null);
   failure = reply.message;
   if (isStale || reply.kind !== 'outage') showStale();
+}
+
+/** Polls ahead of time. A rate limiter may refuse that so soon after an action, so a failure does not count. */
+async function pollEarly(): Promise<void> {
+  const turn = polls;
+  const startedAtMs = performance.now();
+  const reply = await fetchReport();
+  if (!reply.ok || turn !== polls) return;
+  polls++;
+  accept(reply.body, startedAtMs);
+}
+
+function accept(report: Report, startedAtMs: number): void {
+  const intervalMs = backoff.afterSuccess();
+  clearTimeout(pollTimer);
+  pollTimer = setTimeout(poll, startedAtMs + intervalMs - performance.now());
+  failure = null;
+  render(report, intervalMs);
 }
 
 /** Waits until the tab is visible. The old data stays dimmed until the next answer. */
@@ -130,7 +146,10 @@ document.addEventListener('securitypolicyviolation', ({ effectiveDirective, disp
   showStale();
 });
 
-afterEachAction(poll);
+afterEachAction(() => {
+  void pollEarly();
+  setTimeout(pollEarly, FOLLOWER_LAG_MS);
+});
 find('blocked').remove();
 show('link-text', 'connecting');
 void poll();

@@ -4,7 +4,7 @@ import type { JobsReport } from '../../wire/schedules.js';
 /** The response to `?json&page`. */
 export interface Report extends JobsReport {
   readonly controls: boolean;
-  /** Set if there are controls, but the application does not allow this user to use them. */
+  /** Whether the application denies this user the controls. The server says so only for `&access`. */
   readonly isViewOnly?: boolean;
 }
 

@@ -80,25 +80,62 @@ test('a paused schedule is counted and found as paused, even if it has failed', 
   expect(await texts(page, '.toggle bdi')).toEqual(['report', 'stock']);
 });
 
-test('after a proxy’s 503, an action shows at once, and polling is soon back to normal', async () => {
+/** Opens the page of a follower behind a proxy, which answers each poll with the next of `proxy.statuses`, if any. */
+async function openBehindProxy(service: Service) {
+  const live = new LiveDashboard(service, service.followers[0].raft);
+  const proxy = { statuses: [] as number[], urls: [] as string[] };
+  const url = await listen((request, response) => {
+    if (!request.url?.includes('json')) return live.listener(request, response);
+    proxy.urls.push(request.url);
+    const status = proxy.statuses.shift();
+    return status === undefined ? live.listener(request, response) : response.writeHead(status).end();
+  });
+  const page = await visit(url);
+  await page.locator('.toggle').click();
+  return { live, page, proxy };
+}
+
+const nextPoll = (page: Page, status: number) =>
+  page.waitForResponse((response) => response.url().includes('json') && response.status() === status);
+
+test('after a proxy’s 503, an action shows at once, and polling is back to normal', async () => {
   const service = (await start()).add();
   await service.runTo(12);
-  const live = new LiveDashboard(service, service.followers[0].raft);
-  let refusals = 0;
-  const page = await visit(
-    await listen((request, response) =>
-      refusals-- > 0 ? response.writeHead(503).end() : live.listener(request, response),
-    ),
-  );
-  await page.locator('.toggle').click();
-  refusals = 1;
-  await until(page, '#link-text', 'updates every 2 s');
+  const { page, proxy } = await openBehindProxy(service);
+  proxy.statuses.push(503);
+  await nextPoll(page, 503);
+  await nextPoll(page, 200);
   await freeze(page);
   await act(page, 'Pause');
   await until(page, '.status', 'paused');
-  await page.clock.resume();
-  await until(page, '#link-text', /^live$/);
-  expect(await texts(page, '.status, #counts')).toEqual(['1 schedule: 1 paused.', 'paused']);
+  expect(await texts(page, '#link-text, #counts')).toEqual(['live', '1 schedule: 1 paused.']);
+});
+
+test('a refused poll after an action neither dims nor slows the page, which asks again', async () => {
+  const service = (await start()).add();
+  await service.runTo(12);
+  const { page, proxy } = await openBehindProxy(service);
+  proxy.statuses.push(429);
+  await until(page, '#banner', 'a rate limiter');
+  await freeze(page);
+  await until(page, '#link-text', 'updates every 15 s');
+  proxy.statuses.push(429);
+  await Promise.all([nextPoll(page, 429), act(page, 'Pause')]);
+  await page.clock.runFor(2_000);
+  await until(page, '.status', 'paused');
+  expect(await page.innerText('#link-text')).toContain('updates every 15 s');
+});
+
+test('asks about the right to act once a minute', async () => {
+  const service = (await start()).add();
+  await service.runTo(12);
+  const { page, proxy } = await openBehindProxy(service);
+  const checks = () => proxy.urls.filter((url) => url.includes('access')).length;
+  await nextPoll(page, 200);
+  await nextPoll(page, 200);
+  expect(checks()).toBe(1);
+  await page.clock.fastForward(60_000);
+  await expect.poll(checks).toBe(2);
 });
 
 test('the result of an action expires', async () => {
@@ -115,6 +152,8 @@ test('a user who may only view gets no buttons', async () => {
   const service = (await start()).add({ maxAttempts: 1 }, fail);
   await service.runTo(12);
   const { page } = await open(service, false);
+  await nextPoll(page, 200);
+  await nextPoll(page, 200);
   expect(await texts(page, '.details, #schedules button:not(.toggle)')).toHaveLength(1);
   expect(await page.innerText('#limits')).toBe('You may view the schedules, but not change them.');
 });
@@ -162,11 +201,9 @@ test.runIf(hasNginx)('works behind nginx, under a path prefix and a rate limit',
   const page = await visit(`http://${nginx.address}/ops/jobs/`);
   await page.locator('.toggle').click();
   await page.getByRole('button', { name: 'Pause' }).click();
-  await page.waitForResponse((response) => response.status() === 503);
   await until(page, '#link-text', 'slowed down');
   expect(await page.isVisible('#banner')).toBe(false);
-  // The limit runs on real time. Once its burst has drained, it admits the action and one poll.
-  await freeze(page);
+  // The limit runs on real time. The page now waits long enough for the burst to drain.
   await delay(3_500);
   await page.click('#proceed');
   await until(page, '.status', 'paused');

@@ -1,6 +1,6 @@
 // What the page's poll finds out about the members, and what that costs.
 import { dashboard, type JobsReport } from 'raftbeat/dashboard';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { elected, type Instance, type Service } from '../../support/schedules/service.js';
 import { LOSE } from '../../support/virtual/network.js';
 
@@ -76,16 +76,4 @@ describe.each([
 test('a replica has no members', async () => {
   const service = await elected('replicas');
   expect(await fetchReport(service.followers[0].raft)).not.toHaveProperty('members');
-});
-
-test.each([
-  ['json&page', true, ['view', 'control'], true],
-  ['json&page', false, ['view'], undefined],
-  ['json', true, ['view'], undefined],
-])('for ?%s with controls: %s, authorize is asked about %j', async (query, controls, asked, isViewOnly) => {
-  const authorize = vi.fn((_: unknown, access: string) => access === 'view');
-  const jobs = dashboard((await elected('replicas')).leader.raft, { authorize, controls });
-  const report = Object(await (await jobs.fetch(new Request(`http://app/?${query}`))).json());
-  expect(authorize.mock.calls.map(([, access]) => access)).toEqual(asked);
-  expect([report.controls, report.isViewOnly]).toEqual([controls, isViewOnly]);
 });

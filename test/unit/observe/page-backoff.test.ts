@@ -26,28 +26,40 @@ test('a foreign 403 for an action points to CSRF middleware', () => {
 const UNAVAILABLE = failureOf('GET', new Response(null, { status: 503 }), null);
 
 test.each([1, 20])(
-  'after an outage in which a proxy answers 503 %d times, the page is soon at full speed',
+  'after an outage in which a proxy answers 503 %d times, the page is at full speed',
   (times) => {
     const backoff = new Backoff();
     for (let failures = 0; failures < times; failures++) backoff.afterFailure(UNAVAILABLE);
-    expect(Array.from({ length: 5 }, () => backoff.afterSuccess() / 1_000)).toEqual([2, 2, 2, 1, 1]);
+    expect(Array.from({ length: 5 }, () => backoff.afterSuccess() / 1_000)).toEqual([1, 1, 1, 1, 1]);
   },
 );
 
-test.each([2, 5, 10])(
-  'the page adapts to a limit of one request in %d s that answers with 503',
+test.each([
+  [59, 15],
+  [60, 1],
+])('if a 503 recurs after %d successes, the page then waits %d s', (successes, seconds) => {
+  const backoff = new Backoff();
+  backoff.afterFailure(UNAVAILABLE);
+  for (let polls = 0; polls < successes; polls++) backoff.afterSuccess();
+  backoff.afterFailure(UNAVAILABLE);
+  expect(backoff.afterSuccess() / 1_000).toBe(seconds);
+});
+
+test.each([2, 3, 6])(
+  'under nginx’s limit of one request in %d s with a burst of 5, the polls leave room for an action',
   (seconds) => {
     const backoff = new Backoff();
-    const results: boolean[] = [];
-    for (let nowMs = 0, allowedAtMs = 0; nowMs < 3_600_000; ) {
-      const isAllowed = nowMs >= allowedAtMs;
-      results.push(isAllowed);
-      if (isAllowed) allowedAtMs = nowMs + seconds * 1_000;
-      nowMs += isAllowed ? backoff.afterSuccess() : backoff.afterFailure(UNAVAILABLE);
+    let [excess, pollAtMs, refusingSeconds] = [0, 0, 0];
+    for (let nowMs = 0; nowMs < 3_600_000; nowMs += 1_000) {
+      excess = Math.max(0, excess - 1 / seconds);
+      if (nowMs >= pollAtMs) {
+        const isAllowed = excess + 1 <= 5;
+        if (isAllowed) excess++;
+        pollAtMs = nowMs + (isAllowed ? backoff.afterSuccess() : backoff.afterFailure(UNAVAILABLE));
+      }
+      if (excess + 1 > 5) refusingSeconds++;
     }
-    const allowed = results.filter(Boolean).length;
-    expect(allowed / results.length).toBeGreaterThan(0.75);
-    expect(allowed).toBeGreaterThan(3_600 / seconds / 2);
+    expect(refusingSeconds / 3_600).toBeLessThan(0.15);
   },
 );
 
