@@ -4,6 +4,7 @@ import { withoutColors } from './color-codes.js';
 /** How many errors to include. The limit also prevents endless recursion if the causes form a cycle. */
 const MAX_ERRORS = 10;
 const MAX_FIELDS = 10;
+const MAX_BODY_CHARACTERS = 500;
 const PLAIN_OBJECT = '[object Object]';
 
 /**
@@ -40,8 +41,16 @@ function withoutMessage(thrown: object): string {
   );
   const summary = parts.join(' ').trim() || byFieldNames(thrown);
   // The body of an error response explains it, but any other body is data.
-  const detail = Number(status) >= 400 ? (Object(body).message ?? body) : undefined;
-  return typeof detail === 'string' && detail.trim() !== '' ? `${summary}: ${detail.trim()}` : summary;
+  const detail = Number(status) >= 400 ? describeBody(body) : '';
+  return detail === '' ? summary : `${summary}: ${detail}`;
+}
+
+function describeBody(body: unknown): string {
+  const detail: unknown = Object(body).message ?? Object(body).error ?? body;
+  const text = typeof detail === 'string' ? detail.trim() : '';
+  if (text.length <= MAX_BODY_CHARACTERS) return text;
+  // The last word goes too, because the credentials in half a URL could not be masked.
+  return text.slice(0, MAX_BODY_CHARACTERS).replace(/[^\s"<>]*$/, '...');
 }
 
 /** Describes an object by its own `toString`, or else by its field names. The values may be secrets. */

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { reasonOf } from '../../../src/runtime/reason.js';
 import { shortError } from '../../../src/runtime/short-error.js';
 
 test.each([
@@ -6,6 +7,7 @@ test.each([
   [new Response('', { status: 404, statusText: 'Not Found' }), '404 Not Found'],
   [{ error: { message: 'card declined', token: 'secret' } }, 'card declined'],
   [{ status: 500, body: 'the ledger is locked\n' }, '500: the ledger is locked'],
+  [{ status: 500, body: { error: 'quota exceeded' } }, '500: quota exceeded'],
   [{ statusCode: 429, body: { message: 'slow down', token: 'secret' } }, '429: slow down'],
   [{ status: 502, body: 'cannot reach redis://:secret@cache' }, '502: cannot reach redis://***@cache'],
   [{ statusCode: 429, body: { token: 'secret' } }, '429'],
@@ -14,6 +16,12 @@ test.each([
   [{ error: { token: 'secret' } }, 'an object with the field error'],
 ])('the thrown object %o is stored as %j', (thrown, stored) => {
   expect(shortError(thrown)).toBe(stored);
+});
+
+test('a long body is cut for the log too, and never within the credentials of a URL', () => {
+  const start = 'word '.repeat(96);
+  expect(reasonOf({ status: 502, body: `${start}redis://app:a-long-secret@cache` })).toBe(`502: ${start}...`);
+  expect(reasonOf({ status: 502, body: 'x'.repeat(500) })).toBe(`502: ${'x'.repeat(500)}`);
 });
 
 test.each([
