@@ -6,6 +6,8 @@ import { Stryker } from '@stryker-mutator/core';
 import { ignoreShellSettings } from '../../support/shell-settings.js';
 
 ignoreShellSettings();
+// The runner does not load Vitest's configuration, which sets this.
+process.env['NODE_ENV'] = 'test';
 
 type MutantResult = Awaited<ReturnType<Stryker['runMutationTest']>>[number];
 
