@@ -62,6 +62,16 @@ test.each([null, 'a'])('no write follows a swap from %j until the server has end
   expect([await swap(), await swap(), server.lists]).toEqual([true, true, 4]);
 });
 
+test.each([
+  ['a', () => Promise.resolve({ affectedRows: 0 })],
+  [null, () => Promise.reject({ errno: 1062 })],
+])('a swap from %j that loses to another instance leaves no write waiting', async (expected, lose) => {
+  const { server, swap } = setUp();
+  await swap();
+  vi.mocked(Connection.prototype.execute).mockImplementationOnce(lose);
+  expect([await swap(expected), await swap(), server.lists]).toEqual([false, true, 0]);
+});
+
 test("another instance's write does not hold this one back, even if it has the same thread id", async () => {
   const { server, open, swap, abandon } = setUp();
   await abandon();

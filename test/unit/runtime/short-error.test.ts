@@ -21,6 +21,7 @@ test.each([
 test('a long body is cut for the log too, and never within the credentials of a URL', () => {
   const start = 'word '.repeat(96);
   expect(reasonOf({ status: 502, body: `${start}redis://app:a-long-secret@cache` })).toBe(`502: ${start}...`);
+  expect(reasonOf({ status: 400, body: 'word '.repeat(900) })).toBe(`400: ${'word '.repeat(100)}...`);
   expect(reasonOf({ status: 502, body: 'x'.repeat(500) })).toBe(`502: ${'x'.repeat(500)}`);
 });
 

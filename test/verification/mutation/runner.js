@@ -18,20 +18,20 @@ const TESTS = {
   // Joining a cluster involves several nodes and restarts, so the joining rules are tested on whole nodes.
   // So is the choice of a successor, which depends on their jobs.
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|jobs\/(slow-successor|successor-rule)|node\/(failed-requests|first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
-  node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-).*|unit\/(transports\/(bus-link|message-size|replayed-writes)|core\/registry\/quorum-loss|schedule\/(alert-status|history-space|options|logs-and-metrics))|stress\/fuzz\/(controller|decode))\.test\.ts$/,
+  node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-).*|unit\/(transports\/(bus-link|message-size|replayed-writes)|core\/registry\/quorum-loss|host\/deploy-gate|observe\/(member-survey|truthful-reports)|schedule\/(alert-status|history-space|options|logs-and-metrics))|stress\/fuzz\/(controller|decode))\.test\.ts$/,
   jobs: /^unit\/(jobs\/.*|replicas\/successor-order|schedule\/(attempts|beside-a-poller|late-results|run-lease|stop-in-run))\.test\.ts$/,
   operations:
     /^unit\/(observe\/(dashboard-actions|member-survey|page-reruns|unreadable-state)|transports\/schedules-command|wire\/time)\.test\.ts$/,
   // The sweeps of one bad member and of recurring faults are too slow to repeat for each mutant.
   balance:
     /^unit\/(host\/(?!bad-member|recurring-faults).*|jobs\/(failures|group-handover|successor|successor-rule))\.test\.ts$/,
-  auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
-  bus: /^unit\/(transports\/(bus-link|bus-secret|nats-.*|pubsub|redis-.*|silences)|env\/bus-secret)\.test\.ts$/,
-  schedule: /^unit\/(schedule\/(?!cost|copies).*|observe\/unreadable-state)\.test\.ts$/,
+  auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation|shared-server-reads)\.test\.ts$/,
+  bus: /^unit\/(transports\/(bus-link|bus-secret|nats-.*|pubsub|redis-.*|required-authentication|silences)|env\/bus-secret)\.test\.ts$/,
+  schedule: /^unit\/(schedule\/(?!cost|copies).*|observe\/(truthful-reports|unreadable-state))\.test\.ts$/,
   // The service account tests need the real API client, which the fake server of the other files replaces.
   replicas:
     /^unit\/(replicas\/(?!kubernetes-service-account).*|jobs\/(every-elector|several-failing)|schedule\/(misused-records|start-jobs))\.test\.ts$/,
-  env: /^unit\/env\/(?!(http|from-env)\.).*\.test\.ts$/,
+  env: /^unit\/(env\/(?!(http|from-env)\.).*|transports\/required-authentication)\.test\.ts$/,
   nestjs: /^unit\/nestjs\/(?!missing-module).*\.test\.ts$/,
 };
 
