@@ -63,6 +63,25 @@ describe.each([
     expect(requestsOf(service).slice(before)).toMatchObject([{ from: follower.ip, to: service.leader.ip }]);
   });
 
+  test('without a leader, asks its suspects again, and blames only those that stay silent', async () => {
+    const service = await elected(kind);
+    const { leader, followers } = service;
+    const [follower, other] = followers;
+    service.network.treatType('vote', () => LOSE);
+    service.kill(leader);
+    const heal = service.network.isolate(other.ip);
+    await service.runTo(12);
+    expect(await membersOn(service, follower)).toMatchObject({ missing: [leader.ip, other.ip].sort() });
+    await service.runTo(16);
+    heal();
+    expect(follower.process.metrics().health.missing).toContain(other.ip);
+    expect(await membersOn(service, follower)).toEqual({
+      missing: [leader.ip],
+      nonVoting: [],
+      failuresTolerated: null,
+    });
+  });
+
   test('does not take the report of a leader that is handing over for the truth', async () => {
     const service = await elected(kind);
     const { leader, followers } = service;
