@@ -1,6 +1,7 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
 import { iso, Reports } from '../../../src/schedule/reporting/reports.js';
+import { Attempt } from '../../../src/schedule/running/attempt.js';
 import { Planner } from '../../../src/schedule/running/planner.js';
 import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.js';
 import { WritesInDoubt } from '../../../src/schedule/running/writes-in-doubt.js';
@@ -96,6 +97,9 @@ test('a schedule that is reloaded during a run may warn from its copy of the sta
 test('ten cancels in a row may come too late or during an outage', () =>
   new Cancels('nodes', 439_882_605).check());
 
+test('a cancel reaches its job only once an outage has delivered the read that it holds', () =>
+  new Cancels('replicas', 2_053_982_711).check(new AimedOutages(2_053_982_711)));
+
 test('no run is interrupted if its leader is partitioned between storing the attempt and calling the job', () =>
   new LongRuns('nodes', 17_200_172).check());
 
@@ -185,6 +189,7 @@ test.each([
     /confirmed cancels/,
     wrong(MemoryRecord, 'swap', async (right, ...args) => !args[1].includes('"canceled"') && right(...args)),
   ],
+  ['a cancel never reaches its job', Cancels, /has not been aborted/, wrong(Attempt, 'observe', () => {})],
   [
     'a new leader does not wait for the run lease',
     LongRuns,

@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import { L } from '../constants.js';
 import { type AimedOutages, expectOneErrorPerResult } from './outages.js';
 import { fail, START } from './schedule-cluster.js';
-import { type Instance, type Job, type Kind, Service } from './service.js';
+import { DELIVERY_MS, type Instance, type Job, type Kind, Service } from './service.js';
 
 const FAULTS = ['none', 'crash', 'deploy', 'resign', 'outage', 'runNow'] as const;
 const RUN_LEASE_MS = 10_000;
@@ -64,6 +64,8 @@ export class Cancels {
       await world.advance(random.below(random.pick([10, 1_000])));
       await this.#disturb();
       await service.finish(canceled);
+      // An instance learns of a cancel from its next read, which the outage may still be holding.
+      await world.until(() => !this.#running.some(({ instance }) => instance.hasHeldCall), 2 * DELIVERY_MS);
       await world.advance(2 * L);
       for (const { ms, signal } of this.#running)
         if (this.#confirmed.has(ms) && !signal.aborted) this.#violate(ms, 'has not been aborted');
@@ -72,7 +74,7 @@ export class Cancels {
     await this.#nextCall();
     await world.advance(5_000);
     this.#checkCalls();
-    expect(this.#violations, JSON.stringify(this.#options)).toEqual([]);
+    expect(this.#violations, `${JSON.stringify(this.#options)} ${this.#violations.join('; ')}`).toEqual([]);
     expect(this.#confirmed.size, 'confirmed cancels').toBeGreaterThan(0);
     expectOneErrorPerResult(service);
   }
