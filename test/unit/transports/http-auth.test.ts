@@ -1,6 +1,7 @@
 import { createHmac } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { describe, expect, test, vi } from 'vitest';
+import { HttpAuth, signableRead } from '../../../src/transports/http/auth.js';
 import {
   type Answer,
   answerPeer,
@@ -280,4 +281,11 @@ describe('When HttpTransport has two secrets', () => {
     for (const headers of requests)
       expect(await post(ip, 'peer', PEER, headers)).toMatchObject(REJECTED_AS_REPLAY);
   });
+});
+
+test('the signature of a read covers its method and path, but no recipient', () => {
+  const [time, nonce] = [String(Date.now()), '0'.repeat(24)];
+  const digest = hmac(SECRET, ['request', 'GET', '/state', '', time, nonce], '');
+  const header = `t=${time},n=${nonce},s=${digest}`;
+  expect(new HttpAuth(SECRET, 30_000).verify(signableRead('/state'), header)).toMatchObject({ digest });
 });

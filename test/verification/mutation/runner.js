@@ -25,7 +25,7 @@ const TESTS = {
   // The sweeps of one bad member and of recurring faults are too slow to repeat for each mutant.
   balance:
     /^unit\/(host\/(?!bad-member|recurring-faults).*|jobs\/(failures|group-handover|successor|successor-rule))\.test\.ts$/,
-  auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation|shared-server-reads)\.test\.ts$/,
+  auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
   bus: /^unit\/(transports\/(bus-link|bus-secret|nats-.*|pubsub|redis-.*|required-authentication|silences)|env\/bus-secret)\.test\.ts$/,
   schedule: /^unit\/(schedule\/(?!cost|copies).*|observe\/(truthful-reports|unreadable-state))\.test\.ts$/,
   // The service account tests need the real API client, which the fake server of the other files replaces.
