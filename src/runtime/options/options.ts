@@ -82,7 +82,7 @@ export interface RuntimeOptions extends Partial<Timing> {
 }
 
 export interface ResolvedRuntimeOptions
-  extends Required<Omit<RuntimeOptions, keyof Timing | 'stopOnSignals'>> {
+  extends Required<Omit<RuntimeOptions, keyof Timing | 'stopOnSignals' | 'logger'>> {
   readonly logger: Logger | undefined;
   /** Whether a transport was given without `members`, which only development allows. */
   readonly isMemberListMissing: boolean;
