@@ -118,7 +118,7 @@ describe('raftbeat schedules with the secret', () => {
     expect(list).toContain('mail server is down');
     const details = await run('report');
     expect(details).toMatch(
-      new RegExp(`Z +1 \\(manual\\) +${leader.ip} +\\S+Z +\\d+ ms +failed +mail server is down$`, 'm'),
+      new RegExp(`Z +1 \\(extra run\\) +${leader.ip} +\\S+Z +\\d+ ms +failed +mail server is down$`, 'm'),
     );
 
     expect(await run('report', '--pause')).toMatch(/^Paused "report"/);

@@ -1,10 +1,10 @@
+import * as currentDashboard from 'raftbeat/dashboard';
 import * as currentJobs from 'raftbeat/jobs';
 import * as currentReplicas from 'raftbeat/replicas';
 import { expect, onTestFinished, test } from 'vitest';
 import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { PatientClock } from '../../support/patient-clock.js';
 import { Previous } from '../../support/previous-release.js';
-import { attemptsOn } from '../../support/schedules/schedule-cluster.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 import { connect } from '../records/open.js';
 
@@ -30,15 +30,16 @@ test.runIf(await hasPostgres())(
     const postgres = await startPostgres();
     onTestFinished(() => postgres.end());
     using previous = new Previous();
-    const current = { ...currentJobs, ...currentReplicas };
+    const current = { ...currentDashboard, ...currentJobs, ...currentReplicas };
     const released = {
+      ...(await previous.import<typeof currentDashboard>('./dashboard')),
       ...(await previous.import<typeof currentJobs>('./jobs')),
       ...(await previous.import<typeof currentReplicas>('./replicas')),
     };
     const clock = new SteppedClock(MONDAY - 3_600_000);
     const runs: number[] = [];
     const problems: string[] = [];
-    const instances = new Set<currentJobs.Jobs>();
+    const instances = new Map<currentJobs.Jobs, currentDashboard.Dashboard>();
 
     async function start(version: typeof current, options: Omit<currentJobs.ScheduleOptions, 'name'>) {
       const records = connect(postgres.url, version);
@@ -53,7 +54,7 @@ test.runIf(await hasPostgres())(
       for (const event of ['warning', 'error'] as const)
         jobs.on(event, ({ code, message }) => problems.push(`${code}: ${message}`));
       jobs.schedule({ name: 'report', ...options }, ({ scheduledAt }) => runs.push(scheduledAt.getTime()));
-      instances.add(jobs);
+      instances.set(jobs, version.dashboard(jobs, { authorize: () => true }));
       return jobs;
     }
     const startThree = (...args: Parameters<typeof start>) =>
@@ -62,17 +63,22 @@ test.runIf(await hasPostgres())(
       instances.delete(jobs);
       await clock.during(jobs.stop());
     }
-    const successesOn = (jobs: currentJobs.Jobs) =>
-      attemptsOn(jobs).flatMap(({ result, scheduledAtMs }) => (result === 'succeeded' ? scheduledAtMs : []));
+    async function successesOn({ fetch }: currentDashboard.Dashboard) {
+      const response = await clock.during(fetch(new Request('http://app/?json')));
+      const [report] = ((await response.json()) as currentDashboard.JobsReport).schedules;
+      return report?.attempts.flatMap(({ result, scheduledAtMs: ms }) => (result === 'succeeded' ? ms : []));
+    }
     /** Waits until every instance has read `count` results, and a leader has had time to start a further run. */
     async function expectRuns(count: number): Promise<void> {
-      await clock.until(() => [...instances].some((jobs) => jobs.isLeader()));
+      const hasRead = (jobs: currentJobs.Jobs): boolean => {
+        const lastRun = jobs.metrics().schedules?.[0]?.lastRun;
+        return lastRun?.result === 'succeeded' && lastRun.scheduledAtMs >= (runs[count - 1] ?? Infinity);
+      };
+      await clock.until(() => [...instances.keys()].some((jobs) => jobs.isLeader()));
       const until = clock.now() + 1_000;
-      await clock.until(
-        () => clock.now() > until && [...instances].every((jobs) => successesOn(jobs).length >= count),
-      );
+      await clock.until(() => clock.now() > until && [...instances.keys()].every(hasRead));
       expect(runs).toHaveLength(count);
-      for (const jobs of instances) expect(successesOn(jobs)).toEqual(runs);
+      for (const page of instances.values()) expect(await successesOn(page)).toEqual(runs);
     }
     const records = connect(postgres.url);
     onTestFinished(async () => void (await records.close()));

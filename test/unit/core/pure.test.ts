@@ -125,10 +125,12 @@ describe('purity', () => {
     const hidden = ['process', 'Buffer', 'require', 'global', 'setImmediate', 'module'];
     const bundle = outputFiles[0]?.text as string;
     const scope = new Function(...hidden, `const globalThis = { ${browser} }; ${bundle}; return raftbeat;`);
-    const { MemoryNetwork, RaftNode } = scope() as typeof import('raftbeat');
+    const { MemoryNetwork, MemoryStore, RaftNode } = scope() as typeof import('raftbeat');
     const network = new MemoryNetwork();
     const members = [A, B, C];
-    const nodes = members.map((ip) => new RaftNode({ ip, members, transport: network.transport() }));
+    const nodes = members.map(
+      (ip) => new RaftNode({ ip, members, transport: network.transport(), store: new MemoryStore() }),
+    );
     await Promise.all(nodes.map((node) => node.start()));
     const leaders = await Promise.all(nodes.map((node) => node.waitForLeader()));
     for (const { ip } of leaders) expect(members).toContain(ip);
