@@ -85,6 +85,9 @@ test.each([574_477_756, 1_593_098_041])(
 test('a deletion of the state during a deploy may drop a run that is due', () =>
   new Operations('replicas', 439_882_220).check());
 
+test('a deploy may drop a run while a deleted state waits for the run lease of a dead instance', () =>
+  new DefaultOperations('nodes', 1_535_555_368).check(new AimedOutages(1_535_555_368, { hasOneWay: true })));
+
 test('a claim whose reply is lost in a long outage is given back', () =>
   new Operations('nodes', 18_000_285).check());
 

@@ -49,6 +49,8 @@ interface Deletion {
   readonly lastRunMs: number;
   /** Whether the state was stored again by an instance that never saw the old one. Unset until it is stored. */
   isForgotten?: boolean;
+  /** When the instance that stored the state again had registered the schedule. */
+  registeredAt?: number;
 }
 
 /** An option that is set to `undefined` gets its default. */
@@ -228,19 +230,24 @@ export class Operations {
     );
   }
 
-  /** During a deploy, `deleteState` may drop the runs that are waiting when the old instances learn of it. */
+  /**
+   * During a deploy, `deleteState` may drop the runs that are waiting when the old instances learn of it. No state is
+   * stored while the leader waits for a run lease, so an instance that starts meanwhile cannot know of earlier runs.
+   */
   #isForgotten(tick: number): boolean {
-    return this.#deletions.some(
-      ({ isForgotten, lastRunMs, until }) =>
-        isForgotten && tick >= lastRunMs && tick <= START + until + READ_MS,
-    );
+    return this.#deletions.some(({ isForgotten, lastRunMs, until, registeredAt = 0 }) => {
+      const learnedAt = START + until + READ_MS;
+      const isBeforeStart = tick <= Math.min(registeredAt, learnedAt + this.#runLeaseMs);
+      return isForgotten && tick >= lastRunMs && (tick <= learnedAt || isBeforeStart);
+    });
   }
 
   #watchDeletions(): void {
     const pending = this.#deletions.filter(({ isForgotten }) => isForgotten === undefined);
     if (pending.length === 0 || !this.#service.hasState) return;
     const registeredAt = this.#lives.get(this.#service.leader)?.from ?? 0;
-    for (const deletion of pending) deletion.isForgotten = registeredAt > START + deletion.from;
+    for (const deletion of pending)
+      Object.assign(deletion, { registeredAt, isForgotten: registeredAt > START + deletion.from });
   }
 
   #isWatched(tick: number): boolean {
