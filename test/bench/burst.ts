@@ -64,6 +64,7 @@ async function run(startsAtMs: number, onlyStores: boolean): Promise<Result> {
   const cluster = members.map((address) =>
     fork(new URL('burst/member.mjs', import.meta.url), [JSON.stringify(setup)], {
       env: {
+        ...process.env,
         RAFTBEAT_ADDRESS: address,
         RAFTBEAT_MEMBERS: members.join(),
         RAFTBEAT_DATA_DIR: join(directory, encodeURIComponent(address)),

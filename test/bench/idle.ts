@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { freeAddresses } from '../support/ports.js';
-import { PREVIOUS_TARBALL } from '../support/previous-release.js';
+import { PREVIOUS_VERSION } from '../support/previous-release.js';
 import { directoryOfRun } from './bounds.js';
 import { unpack } from './release.js';
 import { cpuMs } from './rest/usage.js';
@@ -13,7 +13,7 @@ import { describe, ratioOf, sum } from './statistics.js';
 
 const { values } = parseArgs({
   options: {
-    against: { type: 'string', default: PREVIOUS_TARBALL },
+    against: { type: 'string', default: `test/compat/upgrades/raftbeat-${PREVIOUS_VERSION}.tgz` },
     clusters: { type: 'string', default: '5' },
     'warm-up': { type: 'string', default: '30' },
     seconds: { type: 'string', default: '60' },

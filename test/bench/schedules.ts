@@ -81,6 +81,7 @@ async function startCluster(setup: Setup): Promise<ChildProcess[]> {
       // cost. The members collect their garbage during the warm-up instead.
       execArgv: ['--expose-gc', '--no-memory-reducer'],
       env: {
+        ...process.env,
         RAFTBEAT_ADDRESS: address,
         RAFTBEAT_MEMBERS: members.join(),
         RAFTBEAT_DATA_DIR: join(directory, encodeURIComponent(address)),

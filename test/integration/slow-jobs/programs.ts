@@ -72,7 +72,7 @@ export const PROGRAMS: readonly Program[] = [
     files: { 'jobs.mjs': read('examples/postgres/jobs.mjs') },
     ...leased('postgres'),
   },
-  { ...nestWith('inPostgres'), ...leased('postgres'), isRetried: false },
+  { ...nestWith('inPostgres, Replica'), ...leased('postgres'), isRetried: false },
   { ...nestWith('inMysql'), ...leased('mysql'), isRetried: false },
   { ...withAddedSchedule('express.ts'), ...leased('postgres') },
   { ...withAddedSchedule('fastify.ts'), ...leased('postgres') },
