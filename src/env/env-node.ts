@@ -5,9 +5,13 @@ import { notRunning } from '../runtime/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { StopOptions } from '../runtime/options/stop-options.js';
 import type { Settings } from './settings.js';
+import { StopNotice } from './stop-notice.js';
 import type { Wait } from './wait.js';
 
 const POLL_MS = 100;
+
+/** How long a process may take to release its store and its port after its last run. */
+const RELEASE_MS = 2_000;
 
 /**
  * A node that reports configuration warnings when it starts. If another process still holds the store or the
@@ -17,6 +21,8 @@ export class EnvNode extends RaftNode {
   readonly #warnings: RaftWarning[];
   readonly #clock: Clock;
   readonly #wait: Wait | null;
+  /** Null without a registry, whose runs are the only ones that keep the store open. */
+  readonly #notice: StopNotice | null;
   /**
    * Counts the calls to `stop()`, so that a `start()` call that is still waiting can tell that the node was
    * stopped.
@@ -28,20 +34,25 @@ export class EnvNode extends RaftNode {
     this.#warnings = [...warnings];
     this.#clock = options.clock ?? systemClock;
     this.#wait = wait;
+    this.#notice = options.registry ? StopNotice.beside(options.store) : null;
   }
 
   override async start(): Promise<void> {
     const stops = this.#stops;
-    const since = this.#clock.now();
+    let deadline = this.#clock.now() + (this.#wait?.ms ?? 0);
     let hasWarned = false;
     for (const warning of this.#warnings.splice(0)) this.emit('warning', warning);
     while (stops === this.#stops) {
       try {
-        return await super.start();
+        await super.start();
+        if (stops === this.#stops) void this.#notice?.remove();
+        return;
       } catch (error) {
-        const wait = this.#wait;
-        if (wait === null || !isInUse(error) || this.#clock.now() >= since + wait.ms) throw error;
-        if (!hasWarned) this.emit('warning', waitingWarning(this.ip, wait, error));
+        if (!isInUse(error)) throw error;
+        const isFinishingRun = this.#notice !== null && (await this.#notice.isPosted());
+        if (isFinishingRun) deadline = Math.max(deadline, this.#clock.now() + RELEASE_MS);
+        if (this.#clock.now() >= deadline) throw error;
+        if (!hasWarned) this.emit('warning', this.#waitingWarning(isFinishingRun, error));
         hasWarned = true;
       }
       await new Promise<void>((resolve) => this.#clock.setTimer(resolve, POLL_MS));
@@ -51,13 +62,22 @@ export class EnvNode extends RaftNode {
 
   override stop(options?: StopOptions): Promise<void> {
     this.#stops++;
-    return super.stop(options);
+    const stopped = super.stop(options);
+    const notice = this.#notice;
+    if (notice === null || this.internalScheduling.host.registryRuns.isDrained) return stopped;
+    notice.post();
+    return stopped.finally(() => notice.remove());
   }
-}
 
-function waitingWarning(ip: string, { ms, advice }: Wait, cause: RaftError): RaftWarning {
-  const message = `waiting up to ${Math.round(ms / 1_000)} s for another process that runs as ${ip} to stop (${cause.message}). ${advice}`;
-  return { code: 'START_DELAYED', message };
+  #waitingWarning(isFinishingRun: boolean, cause: RaftError): RaftWarning {
+    const other = `another process that runs as ${this.ip}`;
+    if (isFinishingRun || this.#wait === null)
+      return { code: 'START_DELAYED', message: `waiting for ${other} to finish a scheduled run and stop` };
+    const { ms, advice } = this.#wait;
+    const run = this.#notice === null ? '' : ', or longer if it is finishing a scheduled run';
+    const message = `waiting up to ${Math.round(ms / 1_000)} s for ${other} to stop${run} (${cause.message}). ${advice}`;
+    return { code: 'START_DELAYED', message };
+  }
 }
 
 function isInUse(error: unknown): error is RaftError {

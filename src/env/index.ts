@@ -32,7 +32,8 @@ export type { EnvOptions } from './options.js';
  *
  * Under pm2, `start()` waits up to a minute, plus any `handoverMs` you set, for the old worker to release the
  * port and the store. A single node without a list of addresses waits for `handoverMs` plus 2 s, because a file
- * watcher may start it while the old process is finishing a job.
+ * watcher may start it while the old process is finishing a job. Any node waits for a
+ * predecessor that is finishing a scheduled run in the registry.
  *
  * @param options node options, which override the environment, and `http` for transport options. If you pass
  *   a `transport` instead, give it the secret yourself, as with {@link secretsFromEnv}.

@@ -53,14 +53,8 @@ export async function createElector({
   return created;
 }
 
-/**
- * A run in the registry has no run lease, so a shutdown waits only this long for it. Methods from `@Cron` do not
- * look at their signal, and get a single attempt.
- */
-const HANDOVER_MS = 60_000;
-
 function defaultElector(shared: SharedOptions): RaftNode {
-  return fromEnv({ ...shared, registry: true, handoverMs: HANDOVER_MS });
+  return fromEnv({ ...shared, registry: true });
 }
 
 /** A node that never becomes the leader. `elect()` calls `start()`, so it is not enough to leave a node stopped. */

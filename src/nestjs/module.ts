@@ -37,8 +37,8 @@ function ownJobs(module: RaftbeatModule): readonly Jobs[] {
  * Runs the {@link LeaderCron}, {@link LeaderInterval} and {@link WhileLeader} methods of an application, and
  * provides {@link ELECTOR} to all of its modules. Import the module once.
  *
- * Jobs start after every other `onApplicationBootstrap` hook. A shutdown waits for them,
- * before any other `onModuleDestroy` hook: for up to `handoverMs`, or until a run with a run lease has ended.
+ * Jobs start after every other `onApplicationBootstrap` hook. A shutdown waits for them before any other
+ * `onModuleDestroy` hook: until scheduled runs have ended, and for up to `handoverMs` for other jobs.
  * A subclass with its own `imports` runs the jobs too, but does not guarantee this order.
  * A test's stub that replaces `providers` and `exports` must also set `imports: []`, and runs no jobs.
  *

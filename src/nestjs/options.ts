@@ -57,14 +57,13 @@ export interface SharedOptions {
 export interface RaftbeatOptions {
   /**
    * Creates the node or replica, which the module starts and stops. Set its options here, such as a replica's
-   * `mayLead`. Without a record, a shutdown waits for a run only for `handoverMs`, so set that too.
-   * @default `(shared) => fromEnv({ ...shared, registry: true, handoverMs: 60_000 })`
+   * `mayLead`.
+   * @default `(shared) => fromEnv({ ...shared, registry: true })`
    */
   readonly elector?: ((shared: SharedOptions) => RaftNode | Replica) | undefined;
   /**
    * Defaults for all scheduled methods, and the `record` for their state, which a replica needs. A
-   * function creates the record only if the module is enabled, so that tests can mock the database. With a
-   * record, a deploy does not interrupt a run; see `runLeaseMs`.
+   * function creates the record only if the module is enabled, so that tests can mock the database.
    */
   readonly schedules?:
     | (CronDefaults & { readonly record?: SharedRecord | (() => SharedRecord) | undefined })

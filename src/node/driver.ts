@@ -85,6 +85,8 @@ export class NodeDriver extends Mailbox {
   readonly #timer: DeadlineTimer;
   /** Whether the leader's removal is pending; see `departingLeaderOf`. Read-only outside this class. */
   isLeaderDeparting = false;
+  /** Whether this node has been the only member since it started. Read-only outside this class. */
+  hasBeenAlone = true;
 
   constructor(core: RaftCore, options: ResolvedOptions, hooks: DriverHooks, counts: Counters) {
     super(core);
@@ -300,6 +302,7 @@ export class NodeDriver extends Mailbox {
   protected override changed(): void {
     if (!this.isSaving) this.#timer.set(this.core.nextDeadline());
     this.successorWait.update();
+    this.hasBeenAlone &&= this.core.votes && this.core.peers.ips.length === 1;
     const isLeaderDeparting = departingLeaderOf(this.core) !== undefined;
     if (isLeaderDeparting === this.isLeaderDeparting) return;
     this.isLeaderDeparting = isLeaderDeparting;

@@ -17,9 +17,8 @@ export type { ScheduleContext, ScheduleOptions } from './types.js';
  *
  * An asynchronous job must return its promise, not an Observable, or it counts as completed at once.
  *
- * With a `record`, a run finishes where it started, and `stop()` waits for it; see `runLeaseMs`. With the registry,
- * a deploy aborts the job's signal immediately. A job that ignores it has `handoverMs` to finish before the next
- * leader retries. With a database, prefer `startJobs` from `raftbeat/jobs`.
+ * A run finishes where it started, and `stop()` waits for it; see `runLeaseMs`. With a database, prefer
+ * `startJobs` from `raftbeat/jobs`.
  *
  * A run can repeat if its process dies before the result is recorded. For exactly-once effects, make the job
  * idempotent per `scheduledAt`.

@@ -7,7 +7,6 @@ import { isSameLocation } from '../replicas/record-location.js';
 import type { Replica } from '../replicas/replica.js';
 import { CallLimit } from '../runtime/call-limit.js';
 import type { Clock } from '../runtime/clock.js';
-import type { LeasedRuns } from '../runtime/jobs/leased-runs.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { RejectionThrottle } from '../runtime/rejection-throttle.js';
 import type { JobFault } from '../wire/metrics-reply.js';
@@ -17,6 +16,7 @@ import { FailedRuns } from './reporting/failed-runs.js';
 import { Reports } from './reporting/reports.js';
 import type { OverdueMemory } from './reporting/suspicion.js';
 import { AbandonedCalls } from './running/abandoned-calls.js';
+import { type LeaseTerms, termsInRecord, termsInRegistry } from './running/lease-terms.js';
 import { Pacer } from './running/pacer.js';
 import { StartupRun } from './running/startup-run.js';
 import { WallTimer } from './running/timers.js';
@@ -35,7 +35,6 @@ export interface Shared {
   readonly timer: WallTimer;
   readonly pacer: Pacer;
   readonly throttle: RejectionThrottle;
-  readonly leasedRuns: LeasedRuns;
   readonly failedRuns: FailedRuns;
   readonly registryWrites: CallLimit;
   readonly records: WeakMap<SharedRecord, RecordStore>;
@@ -78,6 +77,7 @@ export interface ActiveRunner {
 export interface Registration extends ResolvedSchedule {
   /** Unlike the option, this includes the default, and is undefined if the schedule has no run lease. */
   readonly runLeaseMs: number | undefined;
+  readonly leaseTerms: LeaseTerms;
   readonly job: (context: ScheduleContext) => unknown;
   /** The default depends on the transport, which may not have started when the schedule is registered. */
   readonly currentHistoryMode: () => HistoryMode;
@@ -132,7 +132,8 @@ export function register(
   options: ResolvedSchedule,
   job: Registration['job'],
 ): Registration {
-  const { host, generation, instance, log, registry, namePrefix = '' } = raft.internalScheduling;
+  const scheduling = raft.internalScheduling;
+  const { host, generation, instance, log, registry, namePrefix = '' } = scheduling;
   const { clock, handoverMs, timing } = host.options;
   const name = namePrefix + options.name;
   const previous = findRegistration(raft, options.name);
@@ -144,6 +145,8 @@ export function register(
   const shared = sharedOf(host);
   const openStore = storeOpener(raft, name, options);
   const runLeaseMs = runLeaseOf(host, options);
+  const leaseTerms =
+    options.record === undefined ? termsInRegistry(scheduling) : termsInRecord(scheduling, runLeaseMs ?? 0);
   const failoverMs = handoverMs + 4 * timing.leaderTimeoutMs;
   const isStatePublic = (): boolean => options.record === undefined && registry?.isPublic() === true;
   const events: { emit(name: 'error', error: RaftError): unknown } = raft;
@@ -153,6 +156,7 @@ export function register(
     ...options,
     name,
     runLeaseMs,
+    leaseTerms,
     job,
     currentHistoryMode: () => options.historyMode ?? (isStatePublic() ? 'no-errors' : 'full'),
     instance,
@@ -177,6 +181,7 @@ export function register(
         clock,
       },
       options.maxAbandoned,
+      leaseTerms.stoppedSaveMs,
     ),
     generation: generation(),
     isOver: () => isOver,
@@ -198,20 +203,12 @@ export function findRegistration(raft: ScheduleTarget, name: string): Registrati
   return sharedByHost.get(host)?.registrations.get(namePrefix + name);
 }
 
-/**
- * Returns the length of the schedule's run lease, or undefined if it has none.
- * @throws RaftError `BAD_OPTION`
- */
-function runLeaseOf(host: ScheduleHost, { name, record, runLeaseMs }: ResolvedSchedule): number | undefined {
+/** Returns the length of the schedule's run lease, or undefined if it has none. */
+function runLeaseOf(host: ScheduleHost, { name, runLeaseMs }: ResolvedSchedule): number | undefined {
   // A shorter run lease may not outlast a failover.
   const minMs = 2 * host.options.timing.leaderTimeoutMs;
   if (runLeaseMs === 0) return undefined;
-  if (runLeaseMs === undefined) return record && Math.max(DEFAULT_RUN_LEASE_MS, minMs);
-  if (record === undefined)
-    throw new RaftError(
-      'BAD_OPTION',
-      `runLeaseMs: schedule ${JSON.stringify(name)} needs a record, because a stopped node cannot write to the registry. Pass a record, or remove runLeaseMs. Without it, a deploy aborts the job's signal at once; if the job ignores its signal, raise handoverMs above its duration`,
-    );
+  if (runLeaseMs === undefined) return Math.max(DEFAULT_RUN_LEASE_MS, minMs);
   if (runLeaseMs < minMs)
     host.warn({
       code: 'SUSPICIOUS_VALUE',
@@ -228,7 +225,7 @@ function storeOpener(
   const { host, hasRegistry, registry, leaseRecord, instance } = raft.internalScheduling;
   if (record === undefined) {
     if (hasRegistry && registry !== undefined)
-      return () => inRegistry(raft as RaftNode, name, sharedOf(host).registryWrites, registry.isHalfFull);
+      return () => inRegistry(raft as RaftNode, name, sharedOf(host).registryWrites, registry);
     const alternative = hasRegistry === false ? ', or set `registry: true` on every node' : '';
     const method = leaseRecord === undefined ? '' : '. If you use startJobs, call jobs.schedule() instead';
     throw new RaftError(
@@ -267,7 +264,6 @@ export function sharedOf(host: ScheduleHost): Shared {
     timer: new WallTimer(clock, timing.leaderTimeoutMs),
     pacer: new Pacer(clock),
     throttle: new RejectionThrottle(clock),
-    leasedRuns: host.leasedRuns,
     failedRuns: new FailedRuns(host.warn),
     registryWrites: new CallLimit(MAX_REGISTRY_WRITES),
     records: new WeakMap(),

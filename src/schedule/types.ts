@@ -83,9 +83,8 @@ export interface ScheduleOptions {
    * missed run that is caught up therefore serves as that run, as does a pending retry, which keeps its delay.
    *
    * A deploy usually causes one or two such runs, and one can come hours later. A reload causes none.
-   * The job must be safe to run at any time, because each of these runs has its own `scheduledAt`. The rest of
-   * the deploy can interrupt the run, so give a slow job a run lease or several attempts. Clock skew can add
-   * or drop one.
+   * The job must be safe to run at any time, because each of these runs has its own `scheduledAt`. Clock skew
+   * can add or drop one.
    *
    * @default 'when-due'
    */
@@ -118,18 +117,18 @@ export interface ScheduleOptions {
   /**
    * The length of the run lease, which lets an attempt finish where it started, even if leadership moves. Another
    * instance takes over only after this process has been silent for this many ms. Use at least two election
-   * timeouts. A run lease requires `record`, because a stopped node cannot write to the registry.
+   * timeouts.
    *
    * `stop()` waits for the attempt, so also set `timeoutMs`. It then tries to store the result for up to
-   * `runLeaseMs`.
+   * `runLeaseMs` in a record, or two election timeouts in the registry.
    *
-   * A crash blocks the schedule for this long, so give a frequent one 10,000 and its own record. All calls to
-   * that record time out after a sixth of this value, between 1 and 10 s, so that one hung call cannot use up the
+   * A crash blocks the schedule for this long, so give a frequent one 10,000. All calls to its
+   * record time out after a sixth of this value, between 1 and 10 s, so that one hung call cannot use up the
    * lease.
    *
    * With 0, there is no run lease: an attempt is aborted when leadership ends, and the next leader retries the run.
    *
-   * @default with a record, 60,000 or two election timeouts, whichever is longer; with the registry, 0
+   * @default 60,000 or two election timeouts, whichever is longer
    */
   readonly runLeaseMs?: number | undefined;
   /** Abort this signal to stop the schedule on this node. An attempt that has a run lease still finishes. */
@@ -152,11 +151,10 @@ export interface ScheduleContext {
    * Aborted when the job should stop. To stop early and be retried, the job must throw. A job that returns has
    * succeeded.
    *
-   * With a run lease, which is the default with a record, only `timeoutMs`, the loss of that lease and
-   * `stop({ crashed: true })` abort it. Each of them also ends the wait in `stop()`. Without one, it is aborted
-   * when leadership ends, the schedule stops, or `timeoutMs` elapses.
+   * `timeoutMs`, the loss of the run lease and `stop({ crashed: true })` abort it, and end the wait in `stop()`.
+   * With `runLeaseMs: 0`, it is also aborted when leadership ends or the schedule stops.
    *
-   * In either case, {@link cancelRun} aborts it too, with the code `ABORTED`. The run is then not retried.
+   * {@link cancelRun} aborts it too, with the code `ABORTED`. The run is then not retried.
    */
   readonly signal: AbortSignal;
   /**

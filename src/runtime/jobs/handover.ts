@@ -101,7 +101,7 @@ export class Handover {
 
 /** How to keep a scheduled run from overlapping with its retry. */
 export const OVERLAP_REMEDY: string =
-  'make the job throw when the signal is aborted, use a run lease (the default with a record; see runLeaseMs), or with the registry raise handoverMs';
+  'make the job throw when the signal is aborted, or use a run lease (the default; see runLeaseMs)';
 
 function slowJobText(handoverMs: number): string {
   return `a job is still running ${handoverMs} ms into a handover and may overlap with the next leader's job. A job must end when its signal is aborted, not on leaderLost, which is emitted only after this wait. If it needs more time, raise handoverMs. For a scheduled run, ${OVERLAP_REMEDY}`;

@@ -2,29 +2,37 @@ import { type Clock, systemClock } from '../clock.js';
 import { warnOfLeasedRun } from '../process/exit-warnings.js';
 import { RunningJobs } from './running-jobs.js';
 
+/** Aborts a run's signal, and ends its run lease. */
+type Abort = (reason: string) => void;
+
 /**
  * The scheduled runs of one node or host that have a run lease. They outlive leadership, and even their group,
  * so `stop()` waits for them after it has left the election.
  */
 export class LeasedRuns {
   readonly #clock: Clock;
-  readonly #aborts = new Set<() => void>();
+  readonly #aborts = new Set<Abort>();
   #running: RunningJobs;
-  #crash = new AbortController();
+  #wait = new AbortController();
 
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#running = new RunningJobs(clock);
   }
 
-  /** Calls `work` synchronously, and makes `drain` wait for it. A crash in the meantime calls `abort`. */
-  async run(work: () => Promise<unknown>, abort: () => void, subject?: string): Promise<void> {
+  /** Calls `work` synchronously, and makes `drain` wait for it. `abortAll` calls `abort`. */
+  async run(work: () => Promise<unknown>, abort: Abort, subject?: string): Promise<void> {
     this.#aborts.add(abort);
     await this.#running.run(work, undefined, subject).finally(() => this.#aborts.delete(abort));
   }
 
   get count(): number {
     return this.#aborts.size;
+  }
+
+  /** Whether `drain` has nothing to wait for. */
+  get isDrained(): boolean {
+    return this.#running.isDrained;
   }
 
   /** Prints a warning if the process exits before `stopped` has settled, and cuts a run short. */
@@ -41,8 +49,13 @@ export class LeasedRuns {
   }
 
   /** See `RunningJobs.hold`. */
-  hold(): () => void {
-    return this.#running.hold();
+  hold(subject?: string): () => void {
+    return this.#running.hold(subject);
+  }
+
+  /** See `RunningJobs.includes`. */
+  includes(subject: string): boolean {
+    return this.#running.includes(subject);
   }
 
   /** See `RunningJobs.exemptCaller`. */
@@ -50,16 +63,23 @@ export class LeasedRuns {
     return this.#running.exemptCaller(call);
   }
 
-  /** Waits for the runs and their results. It has no deadline, because each schedule sets its own. */
-  async drain(): Promise<void> {
-    await this.#running.drain(Infinity, this.#crash.signal);
+  /**
+   * Waits for the runs and their results, and returns false if `abortAll` has cut the wait short. It has no
+   * deadline, because each schedule sets its own.
+   */
+  drain(): Promise<boolean> {
+    return this.#running.drain(Infinity, this.#wait.signal);
+  }
+
+  onCrash(): void {
+    this.abortAll('this instance is stopping after a crash');
   }
 
   /** Aborts the current runs and forgets them, so that no stop waits for them any longer. */
-  onCrash(): void {
-    for (const abort of this.#aborts) abort();
-    this.#crash.abort();
-    this.#crash = new AbortController();
+  abortAll(reason: string): void {
+    for (const abort of this.#aborts) abort(reason);
+    this.#wait.abort();
+    this.#wait = new AbortController();
     this.#running = new RunningJobs(this.#clock);
   }
 }

@@ -51,7 +51,7 @@ export function outsideJob<T>(call: () => T): T {
 export class RunningJobs {
   readonly #clock: Clock;
   readonly #running = new Set<Invocation>();
-  readonly #holds = new Set<object>();
+  readonly #holds = new Set<{ readonly subject: string | undefined }>();
   /**
    * One callback for each pending wait. The callbacks run whenever a job ends or is exempted by
    * `exemptCaller`.
@@ -85,6 +85,11 @@ export class RunningJobs {
     return this.#running.size === 0 && this.#holds.size === 0;
   }
 
+  /** Whether a job or a hold with this subject is in progress. */
+  includes(subject: string): boolean {
+    return [...this.#running, ...this.#holds].some((each) => each.subject === subject);
+  }
+
   /** Whether the calling code belongs to one of these jobs. */
   get includesCaller(): boolean {
     return callersAmong(this.#running).length > 0;
@@ -111,8 +116,8 @@ export class RunningJobs {
    * Makes `drain` wait until the returned function is called. This method is for the library's own work, and
    * does not track the async context.
    */
-  hold(): () => void {
-    const hold = {};
+  hold(subject?: string): () => void {
+    const hold = { subject };
     this.#holds.add(hold);
     return () => {
       this.#holds.delete(hold);

@@ -43,7 +43,10 @@ export class ScheduleHost {
   readonly warn: (warning: RaftWarning) => void;
   /** The schedules that are registered in this process, by name. */
   readonly schedules: Map<string, HostedSchedule> = new Map();
+  /** The leased runs whose state is in a record. */
   readonly leasedRuns: LeasedRuns;
+  /** The leased runs whose state is in the registry. They need the node's core until their results are stored. */
+  readonly registryRuns: LeasedRuns;
   /**
    * Since when `mayLead` has allowed leading, on the monotonic clock, or Infinity while the replica stands by. It is
    * undefined without that option.
@@ -54,6 +57,7 @@ export class ScheduleHost {
     this.options = options;
     this.warn = warn;
     this.leasedRuns = new LeasedRuns(options.clock);
+    this.registryRuns = new LeasedRuns(options.clock);
   }
 
   setStandby(isStandby: boolean): void {
@@ -62,7 +66,7 @@ export class ScheduleHost {
 
   metrics(): Pick<CommonMetrics, 'schedules' | 'leasedRuns'> {
     const schedules = [...this.schedules.values()].map((schedule) => schedule.status());
-    const leasedRuns = this.leasedRuns.count;
+    const leasedRuns = this.leasedRuns.count + this.registryRuns.count;
     return { ...(schedules.length > 0 && { schedules }), ...(leasedRuns > 0 && { leasedRuns }) };
   }
 }
@@ -90,6 +94,10 @@ export interface Scheduling {
     readonly isPublic: () => boolean;
     /** Whether the registry holds more than half of `maxDataSize`. */
     readonly isHalfFull: () => boolean;
+    /** Whether the node can use the registry. That continues while `stop()` waits for a run. */
+    readonly isOpen: () => boolean;
+    /** Whether the node has been the cluster's only member ever since it started. */
+    readonly hasBeenAlone: () => boolean;
   };
   /**
    * The adapter for the database record that stores a replica's lease. Schedules cannot be stored in the same

@@ -53,6 +53,7 @@ export class Reports {
   readonly #name: string;
   readonly #sinks: ReportSinks;
   readonly #maxAbandoned: number;
+  readonly #stoppedSaveMs: number;
   /** Why the next run is late, or null if it is on time. */
   #delay: string | null = null;
   /** Lost runs that only this node knows about, because the stored state does not record them. */
@@ -71,10 +72,12 @@ export class Reports {
   #failedInARow = 0;
   readonly #counts = { succeeded: 0, failed: 0, interrupted: 0 };
 
-  constructor(name: string, sinks: ReportSinks, maxAbandoned: number) {
+  /** @param stoppedSaveMs see `LeaseTerms` */
+  constructor(name: string, sinks: ReportSinks, maxAbandoned: number, stoppedSaveMs: number) {
     this.#name = name;
     this.#sinks = sinks;
     this.#maxAbandoned = maxAbandoned;
+    this.#stoppedSaveMs = stoppedSaveMs;
   }
 
   /** How a message refers to the schedule. */
@@ -261,6 +264,11 @@ export class Reports {
     this.warn('RECORD_UNAVAILABLE', `${text}: ${reasonOf(cause)}`);
   }
 
+  resultNotStored(run: Run, cause: unknown): void {
+    const text = `cannot store the result of ${attemptOf(run)}, and keeps trying. If this lasts for runLeaseMs, the run may be repeated`;
+    this.warn('RECORD_UNAVAILABLE', `${text}: ${reasonOf(cause)}`);
+  }
+
   /** The wait is routine, so it is a warning only if there is no logger that could explain it. */
   stopWaits(run: Run, timeoutMs: number): void {
     const { log } = this.#sinks;
@@ -290,11 +298,11 @@ export class Reports {
   /** Warns once. This delay can be a sign of an outage, so it is a warning even with a logger. */
   resultDelaysStop(
     run: Run,
-    cause: unknown = 'its record has not responded, or the event loop was blocked',
+    cause: unknown = 'the registry or its record has not responded, or the event loop was blocked',
   ): void {
     if (this.#hasExplainedStop) return;
     this.#hasExplainedStop = true;
-    const text = `has not stored the result of ${attemptOf(run)}. To keep that run from being repeated, a graceful stop() keeps trying for about runLeaseMs, or longer if calls time out`;
+    const text = `has not stored the result of ${attemptOf(run)}. To keep that run from being repeated, a graceful stop() keeps trying for about ${this.#stoppedSaveMs} ms, or longer if calls time out`;
     this.warn('STOP_DELAYED', `${text}. Cause: ${reasonOf(cause)}`);
   }
 

@@ -63,7 +63,7 @@ export class Attempt {
   #releaseStop: () => void = () => {};
   /** The run as it was claimed, without the note of a handover. */
   readonly #claim: Run;
-  /** Null without a run lease, and after a crash. */
+  /** Null without a run lease, and once the instance has dropped it, as after a crash. */
   #lease: RunLease | null = null;
   /** Emits the event for the result. It is null before the result is known, and once the event is emitted. */
   #announce: ((state: State) => void) | null = null;
@@ -105,6 +105,11 @@ export class Attempt {
   /** The run, for as long as its job function is running under a run lease. Otherwise null. */
   get leasedRun(): Run | null {
     return this.#lease?.isHeld === true ? this.#run : null;
+  }
+
+  /** The result of a leased attempt, for as long as it still has to be stored. Otherwise null. */
+  get leasedResult(): Run | null {
+    return this.isLeased && this.unsaved?.result !== 'running' ? this.unsaved : null;
   }
 
   get needsRenewal(): boolean {
@@ -328,17 +333,17 @@ export class Attempt {
     const released = new Promise<void>((resolve) => {
       this.#releaseStop = resolve;
     });
-    return schedule.shared.leasedRuns.run(
+    return schedule.leaseTerms.runs.run(
       () => Promise.race([this.#callJob(leader), released]),
-      () => this.#onCrash(),
+      (reason) => this.#dropLease(reason),
       schedule.reports.subject,
     );
   }
 
-  #onCrash(): void {
+  #dropLease(reason: string): void {
     this.#lease?.end();
     this.#lease = null;
-    this.interrupt(new RaftError('NOT_RUNNING', 'this instance is stopping after a crash'), false);
+    this.interrupt(new RaftError('NOT_RUNNING', reason), false);
   }
 
   #expire(blockedMs: number | null): void {

@@ -100,7 +100,7 @@ export class Runner implements Task, ActiveRunner {
     this.#hung = new HungWatch(schedule, hooks.options.handoverMs);
     this.#takeover = new TakeoverWait(schedule);
     this.#handoverHold = new Hold(hooks.running);
-    this.#stopHold = new Hold(schedule.shared.leasedRuns);
+    this.#stopHold = new Hold({ hold: () => schedule.leaseTerms.runs.hold(schedule.reports.subject) });
   }
 
   /**
@@ -456,7 +456,7 @@ export class Runner implements Task, ActiveRunner {
   }
 
   async #backOff(cause: unknown): Promise<void> {
-    const { clock, reports, seen, runLeaseMs = Infinity } = this.#schedule;
+    const { clock, reports, seen, leaseTerms, runLeaseMs = Infinity } = this.#schedule;
     this.#failures ??= { count: 0, since: clock.now() };
     const failures = this.#failures;
     const count = ++failures.count;
@@ -469,17 +469,30 @@ export class Runner implements Task, ActiveRunner {
       attempt?.isLeased ? renewalIntervalMs(runLeaseMs) / 4 : Infinity,
     );
     if (!isQuiet) attempt?.announce(seen.state);
-    if (attempt?.leasedRun) {
-      if (!isQuiet && !failures.hasWarned) reports.renewalFailed(attempt.leasedRun, cause);
-      failures.hasWarned ||= !isQuiet;
-    } else if (this.#planner === null) {
-      if (hasCode(cause, 'NOT_RUNNING') || clock.now() + forMs >= failures.since + this.#saveLimitMs)
-        this.#giveUp(cause);
-    } else if (this.#leader !== null && !isQuiet) reports.stateUnavailable(cause);
+    if (!attempt?.leasedRun) {
+      const isHopeless =
+        hasCode(cause, 'NOT_RUNNING') || clock.now() + forMs >= failures.since + this.#saveLimitMs;
+      if (this.#planner === null && isHopeless) this.#giveUp(cause);
+      if (this.#planner !== null && this.#leader !== null && !isQuiet) reports.stateUnavailable(cause);
+    }
     this.#updateHolds();
-    const awaited = this.#awaitedResult;
-    if (awaited !== null && !isQuiet) reports.resultDelaysStop(awaited, cause);
+    if (!isQuiet && clock.now() >= failures.since + leaseTerms.quietMs) {
+      const awaited = this.#awaitedResult;
+      if (awaited !== null) reports.resultDelaysStop(awaited, cause);
+      else failures.hasWarned ||= this.#warnAsHolder(cause);
+    }
     if (!this.#hasGivenUp || this.#hasLateWork) await this.#sleep({ forMs });
+  }
+
+  /** Warns that a leased attempt cannot renew, or cannot store its result. Returns whether there is such an attempt. */
+  #warnAsHolder(cause: unknown): boolean {
+    const { reports, leaseTerms } = this.#schedule;
+    const attempt = this.#attempt;
+    const result = this.#planner === null && this.#hooks.isRunning() ? attempt?.leasedResult : null;
+    if (attempt?.leasedRun) reports.renewalFailed(attempt.leasedRun, cause);
+    else if (result && !leaseTerms.reportsFailures) reports.resultNotStored(result, cause);
+    else return false;
+    return true;
   }
 
   /** The result that `stop()` is waiting to store, or null if there is none. */
@@ -494,9 +507,8 @@ export class Runner implements Task, ActiveRunner {
 
   /** How long a former leader keeps trying to store a result. */
   get #saveLimitMs(): number {
-    const { runLeaseMs } = this.#schedule;
-    if (runLeaseMs === undefined || !this.#attempt?.isLeased) return this.#hooks.options.handoverMs;
-    return this.#hooks.isRunning() ? Infinity : runLeaseMs;
+    if (!this.#attempt?.isLeased) return this.#hooks.options.handoverMs;
+    return this.#hooks.isRunning() ? Infinity : this.#schedule.leaseTerms.stoppedSaveMs;
   }
 
   /** Each failure of late work calls this method again, but only the first call reports the result. */
@@ -518,9 +530,8 @@ export class Runner implements Task, ActiveRunner {
   #updateHolds(): void {
     const attempt = this.#attempt;
     const isPending = this.#isWriting || this.#hasUnsaved;
-    const hasResult = (attempt?.unsaved?.result ?? 'running') !== 'running';
     this.#handoverHold.set(isPending && !attempt?.leasedRun);
-    this.#stopHold.set(isPending && hasResult && attempt?.isLeased === true);
+    this.#stopHold.set(isPending && Boolean(attempt?.leasedResult));
     this.#watchStopHold();
   }
 

@@ -18,7 +18,7 @@ export class TakeoverWait {
    * still be in progress. The holder does not renew during that term, so its silence means nothing.
    */
   check(isLeader: boolean): number {
-    const { name, runLeaseMs, seen, clock, leaderTerm, shared } = this.#schedule;
+    const { name, runLeaseMs, seen, clock, leaderTerm, leaseTerms, reports, shared } = this.#schedule;
     const { writeId } = seen.state;
     // A new registration that has yet to read the state knows of no later write.
     const isUnread = seen.state === INITIAL && seen.resetAtMs === null;
@@ -26,6 +26,8 @@ export class TakeoverWait {
     // After a deletion or a restore, wait for the attempt that was running before. Its holder stores it again.
     const { run } = seen.resetAtMs === null ? seen.state : seen.beforeReset;
     if (runLeaseMs === undefined || run?.result !== 'running') return 0;
+    // After a reload, the holder can be another copy of this module in the same process.
+    if (leaseTerms.isOnlyHolder() && !leaseTerms.runs.includes(reports.subject)) return 0;
     // An attempt that was restored from a backup has no holder.
     if (seen.successOf(run) !== null) return 0;
     let silence = shared.silences.get(name);

@@ -1,7 +1,9 @@
+import { RaftError } from '../../core/errors.js';
 import type { RaftNode } from '../../node/node.js';
 import type { DatumListener } from '../../node/registry/watchers.js';
 import type { CallLimit } from '../../runtime/call-limit.js';
 import { errorField } from '../../runtime/errors.js';
+import type { Scheduling } from '../../runtime/jobs/schedule-host.js';
 import { withEntries } from './recent.js';
 import type { State } from './state.js';
 
@@ -40,7 +42,7 @@ export function inRegistry(
   node: RaftNode,
   name: string,
   writes: CallLimit,
-  isHalfFull: () => boolean,
+  { isHalfFull, isOpen }: NonNullable<Scheduling['registry']>,
 ): StateStore {
   const key = `raftbeat/schedules/${name}`;
   let ifTimestamp = 0;
@@ -54,7 +56,11 @@ export function inRegistry(
       node.listen(key, onDatum);
     },
     async read() {
-      const datum = await node.readDatum(key);
+      const datum = await node.readDatum(key).catch((cause: unknown) => {
+        // The runner gives up on `NOT_RUNNING`, but this one comes from a leader that is stopping.
+        const isLeaderStopping = errorField(cause, 'code') === 'NOT_RUNNING' && isOpen();
+        throw isLeaderStopping ? new RaftError('NO_LEADER', 'the leader has stopped', { cause }) : cause;
+      });
       ifTimestamp = datum?.timestamp ?? 0;
       return datum?.value;
     },

@@ -1,3 +1,4 @@
+import type { RaftNode } from 'raftbeat';
 import { cancelRun, type ScheduleOptions } from 'raftbeat/schedule';
 import { expect } from 'vitest';
 import { L } from '../constants.js';
@@ -40,17 +41,21 @@ export class Cancels {
     this.#service = new Service(kind, { seed, usesRecord });
     const { random, record } = this.#service;
     this.#options = {
-      runLeaseMs: usesRecord && random.chance(0.6) ? RUN_LEASE_MS : 0,
+      runLeaseMs: (usesRecord ? random.chance(0.6) : seed % 4 === 3) ? RUN_LEASE_MS : 0,
       retryDelaysMs: random.pick([undefined, [3_000, 3_000]]),
     };
     const swap = record.swap.bind(record);
     record.swap = async (...args) => {
       const isStored = await swap(...args);
-      const { run } = Object(Object.values(JSON.parse(args[1]).schedules)[0]);
-      if (isStored && run?.result === 'succeeded') this.#storedSuccesses.add(run.scheduledAtMs);
+      if (isStored) this.#onStored({ value: Object.values(JSON.parse(args[1]).schedules)[0] });
       return isStored;
     };
   }
+
+  readonly #onStored = (datum: { readonly value: unknown } | null): void => {
+    const { run } = Object(datum?.value);
+    if (run?.result === 'succeeded') this.#storedSuccesses.add(run.scheduledAtMs);
+  };
 
   async check(outages?: AimedOutages): Promise<void> {
     this.#outages = outages;
@@ -107,7 +112,10 @@ export class Cancels {
   }
 
   readonly #job: Job = async ({ scheduledAt, signal }, instance) => {
-    const { random } = this.#service;
+    const { random, usesRecord, instances } = this.#service;
+    if (!usesRecord)
+      for (const { raft } of instances)
+        (raft as RaftNode).listen('raftbeat/schedules/report', this.#onStored);
     const call = { instance, ms: scheduledAt.getTime(), signal, hasEnded: false };
     if (this.#options.runLeaseMs !== 0 && this.#running.length > 0) this.#violate(call.ms, 'overlaps');
     this.#calls.push(call);

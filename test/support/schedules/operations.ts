@@ -120,7 +120,7 @@ export class Operations {
       timeoutMs: random.pick([undefined, 4_000]),
       ...options,
     };
-    this.#runLeaseMs = options.runLeaseMs ?? (usesRecord ? DEFAULT_RUN_LEASE_MS : 0);
+    this.#runLeaseMs = options.runLeaseMs ?? DEFAULT_RUN_LEASE_MS;
   }
 
   async check(outages?: AimedOutages): Promise<void> {
@@ -374,5 +374,13 @@ export class Operations {
 export class DefaultOperations extends Operations {
   constructor(kind: Kind, seed: number) {
     super(kind, seed, undefined, { usesRecord: true, maxAttempts: undefined });
+  }
+}
+
+/** `Operations` on a schedule in the registry that has a run lease. */
+export class RegistryOperations extends Operations {
+  constructor(seed: number) {
+    const runLeaseMs = new SimRandom(seed, 'variant').pick([6_000, undefined]);
+    super('nodes', seed, undefined, { usesRecord: false, runLeaseMs });
   }
 }

@@ -1,6 +1,7 @@
 import {
   type JobFault,
   type Logger,
+  type Member,
   MemoryStore,
   RaftNode,
   type ScheduleAttempt,
@@ -152,7 +153,7 @@ export class Instance {
       ...shared,
       heartbeatMs: leaderTimeoutMs / 4,
       ip,
-      members: [A, B, C],
+      members: this.#service.members,
       transport: new TestTransport(network, clock),
       store,
     };
@@ -198,13 +199,14 @@ export class Instance {
 }
 
 /**
- * A service of three instances on virtual time. Nodes keep schedule state in the registry, unless
+ * A service on virtual time, of three instances by default. Nodes keep schedule state in the registry, unless
  * `usesRecord` is set. Groups and replicas keep it in a `SharedRecord`.
  */
 export class Service {
   readonly kind: Kind;
   readonly usesRecord: boolean;
   readonly usesMayLead: boolean;
+  readonly members: readonly Member[];
   readonly world: World;
   readonly network: Network;
   readonly random: SimRandom;
@@ -234,6 +236,7 @@ export class Service {
       seed = 1,
       usesRecord = kind !== 'nodes',
       usesMayLead = false,
+      members = [{ ip: A }, { ip: B }, { ip: C }] as readonly Member[],
       world = new World(),
       record = new MemoryRecord(),
       lease = new MemoryRecord() as SharedRecord,
@@ -250,6 +253,7 @@ export class Service {
     this.kind = kind;
     this.usesRecord = usesRecord;
     this.usesMayLead = usesMayLead;
+    this.members = members;
     this.world = world;
     this.record = record;
     this.lease = lease;
@@ -257,7 +261,7 @@ export class Service {
     this.random = new SimRandom(seed, 'service');
     const deliveries = new SimRandom(seed, 'deliveries');
     this.deliveryMs = () => deliveries.below(DELIVERY_MS);
-    for (const ip of [A, B, C]) this.launch(ip);
+    for (const { ip } of members) this.launch(ip);
   }
 
   get leader(): Instance {

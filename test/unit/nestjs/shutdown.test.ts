@@ -8,12 +8,14 @@ import { gate, outcome } from '../../support/promises.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 import { Application, EVERY_TEN_SECONDS, moduleOf, reports, setEnv } from './application.js';
 
-test('with plain forRoot(), a shutdown waits up to a minute for a run', async () => {
+test('with plain forRoot(), a shutdown waits for a run, and does not abort it', async () => {
   const [folder, remove] = await makeDirectory();
   cleanups.push(remove);
   setEnv('RAFTBEAT_DATA_DIR', folder);
   const [started, end] = [gate(), gate()];
-  const send = () => {
+  const signals: AbortSignal[] = [];
+  const send = ({ signal }: ScheduleContext) => {
+    signals.push(signal);
     started.open();
     return end.shut;
   };
@@ -24,10 +26,14 @@ test('with plain forRoot(), a shutdown waits up to a minute for a run', async ()
   await started.shut;
   const closed = context.close();
   expect(await outcome(closed)).toBe('pending');
-  const { text } = raft.metrics().health;
+  const metrics = raft.metrics();
   end.open();
   await closed;
-  expect(text).toContain('for at most 60000 ms');
+  expect(metrics).toMatchObject({ isRunning: false, leasedRuns: 1 });
+  expect(signals.map(({ aborted }) => aborted)).toEqual([false]);
+  expect(raft.getDatum('raftbeat/schedules/Reports.send')?.value).toMatchObject({
+    run: { result: 'succeeded' },
+  });
 });
 
 test.each([

@@ -127,9 +127,9 @@ test('when a job times out, the schedule reports the timeout at once, but retrie
   expect(cluster.attempts[1]?.signal.aborted).toBe(false);
 });
 
-test("when the leader's lease expires while its process is paused, the job's `signal.aborted` is true even before the process resumes", async () => {
+test("without a run lease, when the leader's lease expires while its process is paused, the job's `signal.aborted` is true even before the process resumes", async () => {
   const cluster = new ScheduleCluster([A, B, C]);
-  void cluster.add({ cron: EVERY_SECOND }, hang);
+  void cluster.add({ cron: EVERY_SECOND, runLeaseMs: 0 }, hang);
   await cluster.runTo(3);
   cluster.leader.host.stall();
   await cluster.runTo(4);
@@ -158,7 +158,7 @@ slowTest('failing and hanging schedules affect neither leadership nor other sche
 test('when a shutdown aborts a job and the job throws, the run is retried after the restart', async () => {
   const cluster = new ScheduleCluster();
   const aborted: number[] = [];
-  void cluster.add({}, ({ signal }) => {
+  void cluster.add({ runLeaseMs: 0 }, ({ signal }) => {
     const count = cluster.attempts.length;
     signal.addEventListener('abort', () => aborted.push(count));
     return (

@@ -24,7 +24,7 @@ describe.each(['the registry', 'a record', 'a record that two processes share'])
     const shared = connect();
     const open = () =>
       place === 'the registry'
-        ? inRegistry(node, 'report', new CallLimit(9), () => false)
+        ? inRegistry(node, 'report', new CallLimit(9), node.internalScheduling.registry!)
         : (place === 'a record' ? shared : connect()).open('report');
     const [first, second] = [open(), open()];
     await cluster.finish(first.write(writtenBy('original')));

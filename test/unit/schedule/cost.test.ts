@@ -14,7 +14,8 @@ test('a schedule tracks the async context only while a run is in progress', asyn
   await cluster.runTo(9);
   expect(run).not.toHaveBeenCalled();
   await cluster.runTo(11);
-  expect(run.mock.settledResults).toMatchObject([{ type: 'fulfilled' }]);
+  // Both a handover and a stop track the run.
+  expect(run.mock.settledResults).toMatchObject([{ type: 'fulfilled' }, { type: 'fulfilled' }]);
   run.mockRestore();
 });
 
@@ -31,7 +32,7 @@ test('a registry write does not make the followers check their idle schedules', 
 
 test('a follower reports a hung run to the leader, although the schedule was idle at earlier heartbeats', async () => {
   const cluster = new ScheduleCluster([A, B, C], { handoverMs: 200 });
-  void cluster.add({ maxAttempts: 1 }, hang);
+  void cluster.add({ maxAttempts: 1, runLeaseMs: 0 }, hang);
   await cluster.runTo(5);
   await cluster.finish(cluster.leader.node.resign());
   await cluster.runTo(11);

@@ -61,9 +61,9 @@ describe.each(KINDS)('on %s with a record,', (kind) => {
   });
 });
 
-test.each([undefined, 0])('in the registry, runLeaseMs: %s means no run lease', async (runLeaseMs) => {
+test('in the registry, runLeaseMs: 0 means no run lease', async () => {
   const service = await elected('nodes');
-  await service.add({ ...DAILY, runLeaseMs }, untilAborted).runTo(11);
+  await service.add({ ...DAILY, runLeaseMs: 0 }, untilAborted).runTo(11);
   await service.stop(service.leader);
   await service.runTo(14);
   expect(service.ticks).toEqual([10, 10]);

@@ -96,7 +96,7 @@ describe('a former leader whose job still hangs', () => {
       handoverMs: 1_000,
     });
     const { leader } = await cluster.elect();
-    void cluster.add({}, hang, [leader]);
+    void cluster.add({ runLeaseMs: 0 }, hang, [leader]);
     await cluster.runTo(11);
     return { cluster, leader };
   }

@@ -186,7 +186,7 @@ describe('for schedules on a single node,', () => {
 
 test('a leader that is handing over does not report the state in its registry as unreadable', async () => {
   const service = await elected('nodes');
-  const { raft } = service.add({}, hang).leader;
+  const { raft } = service.add({ runLeaseMs: 0 }, hang).leader;
   await service.runTo(11);
   const resigned = raft.resign();
   await service.world.advance(100);

@@ -70,7 +70,7 @@ describe.each(sweepOr<readonly Kind[]>(['replicas', 'groups'], ['replicas']))(
       void holder.process.stop();
       await service.runTo(30);
       expect(service.messages('STOP_DELAYED')).toEqual([
-        expect.stringMatching(/has not stored the result of attempt 1 .*runLeaseMs.*ECONNREFUSED/),
+        expect.stringMatching(/has not stored the result of attempt 1 .*about 60000 ms.*ECONNREFUSED/),
       ]);
       service.isRecordDown = false;
       expect(await stop()).toBeLessThan(33);
@@ -111,7 +111,9 @@ describe.each(sweepOr<readonly Kind[]>(['replicas', 'groups'], ['replicas']))(
         expect(service.messages('STOP_DELAYED')).toEqual([]);
         await service.runTo(warnsAt + 0.2);
         expect(service.messages('STOP_DELAYED')).toEqual([
-          expect.stringMatching(/Cause: its record has not responded, or the event loop was blocked$/),
+          expect.stringMatching(
+            /Cause: the registry or its record has not responded, or the event loop was blocked$/,
+          ),
         ]);
         await service.runTo(35);
         expect(service.messages('STOP_DELAYED')).toHaveLength(1);
@@ -396,14 +398,6 @@ test.each([
   expect([service.starts[0]?.signal.aborted, service.world.now < 11_000]).toEqual([isAborted, isAborted]);
   await service.runTo(22);
   expect([service.leader.status.lastRun?.result, service.leader.faults]).toEqual(['succeeded', []]);
-});
-
-test('runLeaseMs is rejected without a record', async () => {
-  const { leader } = await elected('nodes');
-  await expect(leader.add(LEASED)).rejects.toMatchObject({
-    code: 'BAD_OPTION',
-    message: expect.stringContaining('needs a record'),
-  });
 });
 
 test.each([

@@ -14,6 +14,7 @@ function watch(runTerm: number | null, leaderTerm: number | null, knowledge = {}
     seen,
     clock: world.host(),
     leaderTerm: () => leaderTerm,
+    leaseTerms: { isOnlyHolder: () => false },
     shared: { silences: new Map() },
   };
   return { world, state, seen, wait: new TakeoverWait(schedule as unknown as Registration) };

@@ -6,8 +6,9 @@ import { runChaos } from '../../support/replicas/chaos.js';
 import { Cancels } from '../../support/schedules/cancels.js';
 import { FaultyRun } from '../../support/schedules/faulty-run.js';
 import { LongRuns } from '../../support/schedules/long-runs.js';
-import { DefaultOperations, Operations } from '../../support/schedules/operations.js';
+import { DefaultOperations, Operations, RegistryOperations } from '../../support/schedules/operations.js';
 import { AimedOutages } from '../../support/schedules/outages.js';
+import { CLUSTERS, RegistryRuns } from '../../support/schedules/registry-runs.js';
 import { KINDS, type Kind } from '../../support/schedules/service.js';
 import { RecurringFaults } from '../../support/virtual/recurring-faults.js';
 import { optionsOf, sharesOf } from '../simulation/arguments.js';
@@ -26,6 +27,14 @@ serve({
   ...onEachKind('defaults', DefaultOperations),
   ...onEachKind('long-runs', LongRuns),
   ...onEachKind('cancels', Cancels),
+  'operations/registry': (seed) =>
+    new RegistryOperations(seed).check(new AimedOutages(seed, { hasOneWay: true })),
+  ...Object.fromEntries(
+    CLUSTERS.map((cluster) => [
+      `registry-runs/${cluster}`,
+      (seed: number) => new RegistryRuns(cluster, seed).check(),
+    ]),
+  ),
   'recurring-faults': (seed) => new RecurringFaults(seed).check(),
 });
 

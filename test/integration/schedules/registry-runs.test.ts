@@ -1,0 +1,55 @@
+import { describe, expect, test } from 'vitest';
+import { RaftNode } from '../../../src/node/node.js';
+import { WaitingNode } from '../../../src/node/waiting-node.js';
+import { LeasedRuns } from '../../../src/runtime/jobs/leased-runs.js';
+import { RunLease } from '../../../src/schedule/running/run-lease.js';
+import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.js';
+import { seedCount } from '../../support/brief.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { RegistryOperations } from '../../support/schedules/operations.js';
+import { AimedOutages } from '../../support/schedules/outages.js';
+import { CLUSTERS, RegistryRuns } from '../../support/schedules/registry-runs.js';
+import { planted, wrong } from '../../verification/seeded-bugs/wrong.js';
+
+forbidUnhandledRejections();
+
+const SEEDS = Array.from(
+  { length: Number(process.env['SCHEDULE_SEEDS'] ?? seedCount(30)) },
+  (_, at) => 1 + at,
+);
+
+describe.each(CLUSTERS)('in the registry of the cluster "%s",', (cluster) => {
+  test.each(SEEDS)('a deploy spares every run, and stop() always ends (seed %d)', (seed) =>
+    new RegistryRuns(cluster, seed).check(),
+  );
+});
+
+test.each(SEEDS)('with a run lease in the registry, every dropped run is reported (seed %d)', (seed) =>
+  new RegistryOperations(seed).check(new AimedOutages(seed, { hasOneWay: true })),
+);
+
+test.each([
+  ['the core stops before the run ends', /a deploy aborted/, wrong(WaitingNode, 'wait', async () => {})],
+  ['a new leader ignores the run lease', /overlaps|repeat|reported/, wrong(TakeoverWait, 'check', () => 0)],
+  ['a waiting node passes the gate', /gate ignores/, wrong(WaitingNode, 'wrap', (_, receive) => receive)],
+  ['a waiting node emits events', /emits events/, wrong(WaitingNode, 'isWaiting', () => false)],
+  [
+    'a stopping node acts as the leader',
+    /acts as the leader/,
+    wrong(RaftNode, 'isLeader', (right) => right() || true),
+  ],
+  ['a crash waits for the run', /waits after a crash/, wrong(LeasedRuns, 'onCrash', () => {})],
+  ['a result is never stored', /is stuck/, wrong(LeasedRuns, 'hold', (right) => right() && (() => {}))],
+  ['a holder does not renew', /a deploy aborted/, wrong(RunLease, 'needsRenewal', () => false)],
+])('RegistryRuns detects this seeded bug: %s', async (_, violation, plant) => {
+  const findFailure = async () => {
+    let failure = '';
+    for (let seed = 1; seed <= 40 && !violation.test(failure); seed++)
+      failure = await new RegistryRuns('three', seed).check().then(
+        () => '',
+        ({ message }) => message.split('\n')[0],
+      );
+    return failure;
+  };
+  expect(await planted([plant], findFailure)).toMatch(violation);
+});
