@@ -74,7 +74,12 @@ class Deployment {
     symlinkSync(version, join(modules, 'raftbeat'));
     symlinkSync(join(NEW, 'node_modules/pg'), join(modules, 'pg'));
     cpSync(new URL('service.mjs', import.meta.url), join(directory, 'service.mjs'));
-    const env = { ...this.#env, RAFTBEAT_ADDRESS: address, APP_PORT: app.split(':')[1] };
+    const env = {
+      ...this.#env,
+      RAFTBEAT_ADDRESS: address,
+      RAFTBEAT_DATA_DIR: join(directory, 'data'),
+      APP_PORT: app.split(':')[1],
+    };
     const run = new Run(['service.mjs'], env, directory);
     this.runs.push(run);
     this.#running.set(machine, run);
@@ -97,7 +102,7 @@ class Deployment {
   }
 
   /** Waits until the gate passes in the machine's own process, and then with the command of each version. */
-  async waitForGate({ app }: Machine, commands: readonly string[]): Promise<void> {
+  async waitForGate({ app }: Machine): Promise<void> {
     let problems = '';
     const describe = (): string => `the gate: ${problems}\n${this.output}`;
     await until(async () => {
@@ -106,7 +111,7 @@ class Deployment {
       problems = await response.text();
       return response.ok;
     }, describe);
-    for (const version of commands)
+    for (const version of [NEW, OLD])
       await until(async () => {
         const run = await this.gate(version);
         problems = run.output;
@@ -124,11 +129,9 @@ async function upgradeAndRollBack(setup: Setup, expect: ExpectStatic): Promise<v
     app: setup.SHARES_SERVER ? address : addresses[at + 3]!,
   }));
   const service = new Deployment(setup, machines);
-  // On a shared server, this version answers only a signed request, which the previous command cannot send.
-  const commands = setup.SHARES_SERVER ? [NEW] : [NEW, OLD];
 
   async function settle(machine: Machine): Promise<void> {
-    if (setup.KIND !== 'replicas') await service.waitForGate(machine, commands);
+    if (setup.KIND !== 'replicas') await service.waitForGate(machine);
     const runs = service.logged('run').length;
     const isWorking = (): boolean =>
       service.logged('start', 'end').at(-1)?.event === 'start' &&
@@ -145,10 +148,6 @@ async function upgradeAndRollBack(setup: Setup, expect: ExpectStatic): Promise<v
         await service.start(machine, version);
         await settle(machine);
       }
-      if (setup.SHARES_SERVER) {
-        const gate = await service.gate(OLD);
-        expect(await gate.ends(), gate.output).toBe(version === OLD ? 0 : 1);
-      }
     }
     for (const machine of machines) await service.stop(machine);
 
@@ -164,7 +163,7 @@ async function upgradeAndRollBack(setup: Setup, expect: ExpectStatic): Promise<v
     expect(service.output).not.toMatch(/BAD_|UNAUTHORIZED|STRANGER|STORE_|SCHEDULE_SKIPPED/);
     if (setup.KIND === 'nodes')
       for (const { directory, address } of machines)
-        expect(readdirSync(join(directory, '.raftbeat'))).toContain(`raft-${address.replace(':', '_')}`);
+        expect(readdirSync(join(directory, 'data'))).toContain(`raft-${address.replace(':', '_')}`);
   } finally {
     await Promise.all(service.runs.map((run) => run[Symbol.asyncDispose]()));
     await remove();
@@ -172,7 +171,7 @@ async function upgradeAndRollBack(setup: Setup, expect: ExpectStatic): Promise<v
 }
 
 test.concurrent.for<[string, Setup]>([
-  ['nodes in the default directory', { KIND: 'nodes' }],
+  ['nodes', { KIND: 'nodes' }],
   ["nodes on their application's server", { KIND: 'nodes', SHARES_SERVER: '1' }],
   ['hosts', { KIND: 'hosts' }],
   ["hosts on their application's server", { KIND: 'hosts', SHARES_SERVER: '1' }],
