@@ -269,19 +269,9 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
 };
 
-const FORMER_NAMES: Readonly<Record<string, string>> = {
-  commands: 'cli',
-  defects: 'seeded-bugs',
-  enemies: 'security',
-  storms: 'chaos',
-};
-
 const isBrief = process.argv.includes('--brief');
 if (isBrief) process.env['VERIFY_BRIEF'] = 'true';
-const names = process.argv
-  .slice(2)
-  .filter((word) => word !== '--brief')
-  .map((name) => FORMER_NAMES[name] ?? name);
+const names = process.argv.slice(2).filter((word) => word !== '--brief');
 const chosen = names.includes('all') ? Object.keys(PARTS) : names;
 const unknown = chosen.filter((name) => PARTS[name] === undefined);
 if (unknown.length > 0) console.error(`unknown part: ${unknown.join(', ')}`);
