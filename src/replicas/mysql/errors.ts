@@ -11,8 +11,11 @@ export const TOO_MANY_STATEMENTS = 1461;
 const TOO_LARGE = [1153, 1406];
 /** MariaDB's notice of a killed connection, and MySQL's notice of an idle one. */
 const DISCONNECTED = [1927, 4031];
-/** A syntax error, Vitess's general error, an unsupported feature, and a missing or forbidden function. */
-const UNSUPPORTED = [1064, 1105, 1235, 1305, 1370];
+/**
+ * A syntax error, Vitess's general error, an unsupported feature, a missing function, `EXPLAIN` on a view whose
+ * table the user may not read, and a forbidden function.
+ */
+const UNSUPPORTED = [1064, 1105, 1235, 1305, 1345, 1370];
 
 const BROKEN_OFF = [
   'HANDSHAKE_SSL_ERROR',

@@ -109,7 +109,7 @@ function leaseChecks(warn?: (warning: RaftWarning) => void): ConnectionCheck {
   return async (connection) => {
     // A follower only reads, and would notice a missing privilege or a read-only server only in a failover.
     await connection.execute(EXPLAIN_UPDATE).catch((error: unknown) => {
-      // A proxy that cannot explain an update can still run one.
+      // An update can work although it cannot be explained, as through a proxy or on a view.
       if (!isUnsupported(error)) throw error;
     });
     const [row] = await connection.execute<{ setting: unknown }[]>(SELECT_FLUSH_SETTING);

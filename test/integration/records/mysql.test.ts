@@ -65,6 +65,15 @@ describe.each([
 
   recordSuite({ url: () => db.url, remove }, { onVirtualTime: false });
 
+  test('a replica leads through a view of a table that its user may not read', async () => {
+    const options = await account('viewer', 'SELECT, INSERT, UPDATE');
+    await db.sql(`CREATE DATABASE hidden; ${CREATE_TABLE.replace('raftbeat_records', 'hidden.records')}`);
+    await db.sql('CREATE VIEW viewer.raftbeat_records AS SELECT * FROM hidden.records');
+    const replica = newReplica(inMysql(options, 'billing'), 2_000);
+    await replica.start();
+    await expect.poll(() => replica.isLeader()).toBe(true);
+  });
+
   test.each(snippetsOfKind('mysql'))("the manual's program $name runs its job", async (snippet) => {
     await using workspace = await Workspace.create();
     const run = workspace.run([workspace.add(snippet)], { DATABASE_URL: db.url });
