@@ -3,7 +3,7 @@ import { checkOption, RaftError, shortText } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
 import { formatInterval, isInterval, multiplesBackwards, nextMultiple, parseInterval } from './interval.js';
 import { hasFixedLateTime, midnightGapTick } from './midnight-gap.js';
-import { findOtherDialect } from './misreads.js';
+import { findOtherDialect, findYearField } from './misreads.js';
 import { plainSpelling } from './spellings.js';
 import { wrappingRangeAdvice } from './wrapping-range.js';
 import { steadyOffsetMs } from './zone-offset.js';
@@ -193,7 +193,7 @@ function adviceFor(cron: string): string | null {
   if (cron === '@reboot') return "To run a schedule at startup too, set firstRun: 'at-startup'";
   const interval = INTERVAL_ATTEMPT.test(cron) ? "For a fixed interval, use the form '@every 90m'" : null;
   // The dialect comes first, because a range is split where the week begins.
-  return findOtherDialect(cron) ?? wrappingRangeAdvice(cron) ?? interval;
+  return findOtherDialect(cron) ?? findYearField(cron) ?? wrappingRangeAdvice(cron) ?? interval;
 }
 
 /**

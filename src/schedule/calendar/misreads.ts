@@ -32,6 +32,17 @@ export function findShiftedFields(cron: string): string | null {
   return straySpaceProblem(fields) ?? trailingYearProblem(fields);
 }
 
+/** Describes what to write instead of an expression that has Quartz's seventh field. */
+export function findYearField(cron: string): string | null {
+  const fields = fieldsOf(cron);
+  const year = fields[6] ?? '';
+  if (fields.length !== 7 || !/^(?:\*|\d{4})/.test(year)) return null;
+  const problem = 'The seventh field is the year, which is not supported';
+  if (year !== '*') return `${problem}. Remove it, and check the year of scheduledAt in the job`;
+  const rest = fields.slice(0, 6);
+  return `${problem}. ${numberedWeekdayProblem(rest) ?? `Write ${quote(rest)}`}`;
+}
+
 /** Describes a day of the month beside a weekday. Standard cron needs either to match, but node-cron needs both. */
 export function findTwoDayFields(cron: string): string | null {
   const fields = fieldsOf(cron);

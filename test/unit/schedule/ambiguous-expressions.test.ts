@@ -38,6 +38,10 @@ test.each([
   ['0 10 ? * L *', '0 10 ? * SAT', '01-09T10:00'],
   ['0 10 ? * MON-FRI *', '0 10 ? * MON-FRI', '01-05T10:00'],
   ['0/5 * * * ? *', '0/5 * * * ?', '01-04T11:25'],
+  ['0 0 22 1/1 * ? *', '0 0 22 1/1 * ?', '01-04T22:00'],
+  ['0 30 6 ? * MON-FRI *', '0 30 6 ? * MON-FRI', '01-05T06:30'],
+  ['0 0 10 ? * 6 *', '0 0 10 ? * FRI', '01-08T10:00'],
+  ['0 15 4 L * ? *', '0 15 4 L * ?', '01-31T04:15'],
   ['* /5 * * * *', '*/5 * * * *', '01-04T11:25'],
   ['0 * /5 * * * *', '0 */5 * * * *', '01-04T11:25'],
   ['0 3 1-7 * MON', '0 3 1-7 * +MON', '02-01T03:00'],
@@ -68,6 +72,21 @@ test.each(['0 10 * * ? 2027', '0 10 ? * 9 *'])(
   (cron) => {
     expect(suggestions(cron)).toEqual([]);
     expect(refusal(cron)).toContain('AWS');
+  },
+);
+
+test.each(['0 0 22 1/1 * ? 2027', '0 0 22 1/1 * ? 2027-2030', '0 0 22 1/1 * ? */2'])(
+  '%j is refused for its year, with no suggestion that would run in other years',
+  (cron) => {
+    expect(refusal(cron)).toMatch(/seventh field is the year.*check the year of scheduledAt in the job$/);
+    expect(suggestions(cron)).toEqual([]);
+  },
+);
+
+test.each(['0 0 22 * * ? * *', '0 0 22 * * ? 5', '0 0 22 * * ? root', '0 0 25 * * *'])(
+  'the refusal of %j does not blame a year',
+  (cron) => {
+    expect(refusal(cron)).not.toContain('seventh field');
   },
 );
 
