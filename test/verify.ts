@@ -220,6 +220,19 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 1,
     folders: ['stress/security', 'stress/fuzz'],
   },
+  scripts: {
+    about: 'a short run of the scripts in test/README.md that no other part starts',
+    needs: 'Linux for one of them',
+    minutes: 1,
+    commands: [
+      'npm run --silent sim -- --seeds 8',
+      'npm run --silent model -- --terms 1',
+      'npm run --silent traces',
+      'node --import tsx test/stress/soak/run.ts --minutes 0',
+      // It reads CPU times from /proc.
+      ...(process.platform === 'linux' ? ['node --import tsx test/stress/security/run.ts --rounds 1'] : []),
+    ],
+  },
   simulation: {
     about: 'deterministic fault simulation on virtual time',
     minutes: 1,

@@ -35,6 +35,22 @@ jobs:
       - run: .github/install-micromamba.sh
       - run: npm ci
       - run: npm run verify -- ${{ matrix.part }}
+  # These scripts of test/README.md overwrite tracked files or need root. `.ci/run` starts the others.
+  scripts:
+    if: github.event_name != 'schedule' || github.event.repository.visibility == 'public'
+    runs-on: ubuntu-24.04
+    container:
+      image: node:24-bookworm
+      # See the verify job.
+      options: --init --privileged
+      volumes: ['/dev:/dev']
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - run: npm ci
+      - run: npm run api
+      - run: npx tsx test/docs/draw-dashboard.ts
+      - run: npm run chaos -- --minutes 0.5
   # This job needs the runner's Docker engine, so it does not run in a container.
   compose:
     if: github.event_name != 'schedule' || github.event.repository.visibility == 'public'
