@@ -62,8 +62,8 @@ export interface ScheduleControl {
    * instance has died, or it ended just before the deletion, the schedule waits for `runLeaseMs` and reports the
    * run as lost.
    *
-   * Do not call this during a deploy or a restart. A new process could repeat a run, and a retry or a due run
-   * could be dropped without a report.
+   * Do not call this during a deploy or a restart, or within `runLeaseMs` before one. A new process could repeat a
+   * run, and a retry or a due run could be dropped without a report.
    */
   deleteState(): Promise<void>;
 }
