@@ -220,6 +220,19 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 1,
     folders: ['stress/security', 'stress/fuzz'],
   },
+  scripts: {
+    about: 'a short run of the scripts in test/README.md that no other part starts',
+    needs: 'Linux for one of them',
+    minutes: 1,
+    commands: [
+      'npm run --silent sim -- --seeds 8',
+      'npm run --silent model -- --terms 1',
+      'npm run --silent traces',
+      'node --import tsx test/stress/soak/run.ts --minutes 0',
+      // It reads CPU times from /proc.
+      ...(process.platform === 'linux' ? ['node --import tsx test/stress/security/run.ts --rounds 1'] : []),
+    ],
+  },
   simulation: {
     about: 'deterministic fault simulation on virtual time',
     minutes: 1,
@@ -269,19 +282,9 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
 };
 
-const FORMER_NAMES: Readonly<Record<string, string>> = {
-  commands: 'cli',
-  defects: 'seeded-bugs',
-  enemies: 'security',
-  storms: 'chaos',
-};
-
 const isBrief = process.argv.includes('--brief');
 if (isBrief) process.env['VERIFY_BRIEF'] = 'true';
-const names = process.argv
-  .slice(2)
-  .filter((word) => word !== '--brief')
-  .map((name) => FORMER_NAMES[name] ?? name);
+const names = process.argv.slice(2).filter((word) => word !== '--brief');
 const chosen = names.includes('all') ? Object.keys(PARTS) : names;
 const unknown = chosen.filter((name) => PARTS[name] === undefined);
 if (unknown.length > 0) console.error(`unknown part: ${unknown.join(', ')}`);
