@@ -5,8 +5,6 @@
  *     export NODE_ENV=development RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
  *     REPORT_CRON='* * * * * *' RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/node-cron.ts
  *
- * The registry cannot lease runs, so a deploy aborts the job's signal at once, and the next leader starts the run
- * again. A job that ignores its signal has `handoverMs` (5 s) to finish first.
  * If you have a database, use `startJobs`, as in postgres/main.mjs.
  */
 import { fromEnv } from 'raftbeat/env';

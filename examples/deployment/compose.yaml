@@ -2,8 +2,8 @@
 # Every Compose command needs the secret, so keep RAFTBEAT_SECRET=... in a .env file beside this one.
 x-common: &common
   image: billing # docker build -t billing .
-  # Longer than handoverMs (5 s), so the job can finish after SIGTERM.
-  stop_grace_period: 20s
+  # Keep this above handoverMs (5 s) plus your longest scheduled run, so that jobs can finish after SIGTERM.
+  stop_grace_period: 5m
   restart: always
   init: true # reaps processes that a job leaves behind
 

@@ -27,8 +27,8 @@ module.exports = {
       // timeout (5 s). This value exceeds the election timeout, so that each new worker can vote before pm2
       // stops the next old worker.
       listen_timeout: 7_000,
-      // Keep this above handoverMs (5 s) plus your longest leased run, so that jobs can finish after SIGINT.
-      kill_timeout: 10_000,
+      // Keep this above handoverMs (5 s) plus your longest scheduled run, so that jobs can finish after SIGINT.
+      kill_timeout: 300_000,
       // Without a delay, pm2 gives up after 16 failed starts, for example while the disk is full.
       restart_delay: 1_000,
       // With pmx on, pm2 swallows the error of a failed node, and the worker keeps running without a node.

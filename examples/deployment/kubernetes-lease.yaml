@@ -41,8 +41,8 @@ spec:
       labels: { app: billing }
     spec:
       serviceAccountName: billing
-      # Add the duration of your longest scheduled run, or a deploy kills that run.
-      terminationGracePeriodSeconds: 30 # longer than the preStop pause, handoverMs and leaderTimeoutMs together
+      # Keep this above the preStop pause, handoverMs, leaderTimeoutMs and your longest scheduled run together.
+      terminationGracePeriodSeconds: 300
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000 # the user `node` in the official images

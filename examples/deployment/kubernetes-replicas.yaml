@@ -16,7 +16,8 @@ spec:
     metadata:
       labels: { app: billing }
     spec:
-      terminationGracePeriodSeconds: 30 # longer than the preStop pause, handoverMs and leaderTimeoutMs together
+      # Keep this above the preStop pause, handoverMs, leaderTimeoutMs and your longest scheduled run together.
+      terminationGracePeriodSeconds: 300
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000 # the user `node` in the official images

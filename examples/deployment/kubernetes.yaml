@@ -36,7 +36,8 @@ spec:
     metadata:
       labels: { app: billing }
     spec:
-      terminationGracePeriodSeconds: 20
+      # Keep this above handoverMs (5 s) plus your longest scheduled run, or a deploy kills that run.
+      terminationGracePeriodSeconds: 300
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000 # the user `node` in the official images

@@ -7,10 +7,6 @@
  *
  * Any instance reports the status: `curl 127.0.0.1:3001/api/schedules`. If you set RAFTBEAT_UI_TOKEN, it also
  * serves the dashboard at `/jobs`.
- *
- * Plain `forRoot()` cannot lease runs, so a deploy aborts a run's signal at once. A method that ignores the signal
- * has 60 s (`handoverMs`) to finish. An interrupted run is lost.
- * To let runs finish, see "Choose the elector" in src/docs/frameworks.md.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { Controller, Get, Inject, Injectable, Module } from '@nestjs/common';
