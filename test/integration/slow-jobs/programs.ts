@@ -11,17 +11,12 @@ export interface Program {
   /** Further modules of the program, by file name. */
   readonly files?: Readonly<Record<string, string>>;
   readonly needs: readonly ServerName[];
-  /** Whether a run finishes where it started. Otherwise a change of leader interrupts it. */
-  readonly isLeased: boolean;
-  /** Whether a shutdown waits for a slow run. Without a run lease, that takes a long `handoverMs`. */
-  readonly survivesDeploy: boolean;
   /** Whether an interrupted run starts again. Otherwise it is lost, and the schedule goes on with a later run. */
   readonly isRetried: boolean;
 }
 
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
-const leased = (...needs: ServerName[]) => ({ needs, isLeased: true, survivesDeploy: true, isRetried: true });
-const IN_REGISTRY = { needs: [], isLeased: false, survivesDeploy: false, isRetried: true };
+const on = (...needs: ServerName[]) => ({ needs, isRetried: true });
 
 const firstOf = (path: string) => ({ name: path, code: recipesOf(path)('schedule(').code });
 const example = (path: string) => ({ name: `examples/${path}`, code: read(`examples/${path}`) });
@@ -57,36 +52,36 @@ function nestWith(record: string) {
 
 /** The slowest programs come first, because they start in this order. */
 export const PROGRAMS: readonly Program[] = [
-  { ...firstOf('src/docs/kubernetes.md'), ...leased('kubernetes') },
-  { ...nestWith('inKubernetes'), ...leased('kubernetes'), isRetried: false },
-  { ...firstOf('src/docs/postgres.md'), ...leased('postgres') },
-  { ...firstOf('src/docs/mysql.md'), ...leased('mysql') },
-  { ...firstOf('src/docs/mongodb.md'), ...leased('mongodb') },
-  { ...firstOf('src/docs/scheduling.md'), ...leased('postgres') },
-  { ...firstOf('src/docs/replicas.md'), ...leased('postgres') },
-  { ...firstOf('src/docs/operating-schedules.md'), ...leased('postgres') },
-  { ...firstOf('README.md'), ...leased('postgres') },
+  { ...firstOf('src/docs/kubernetes.md'), ...on('kubernetes') },
+  { ...nestWith('inKubernetes'), ...on('kubernetes'), isRetried: false },
+  { ...firstOf('src/docs/postgres.md'), ...on('postgres') },
+  { ...firstOf('src/docs/mysql.md'), ...on('mysql') },
+  { ...firstOf('src/docs/mongodb.md'), ...on('mongodb') },
+  { ...firstOf('src/docs/scheduling.md'), ...on('postgres') },
+  { ...firstOf('src/docs/replicas.md'), ...on('postgres') },
+  { ...firstOf('src/docs/operating-schedules.md'), ...on('postgres') },
+  { ...firstOf('README.md'), ...on('postgres') },
   {
     name: 'src/docs/tutorial.md',
     code: read('examples/postgres/main.mjs'),
     files: { 'jobs.mjs': read('examples/postgres/jobs.mjs') },
-    ...leased('postgres'),
+    ...on('postgres'),
   },
-  { ...nestWith('inPostgres, Replica'), ...leased('postgres'), isRetried: false },
-  { ...nestWith('inMysql'), ...leased('mysql'), isRetried: false },
-  { ...withAddedSchedule('express.ts'), ...leased('postgres') },
-  { ...withAddedSchedule('fastify.ts'), ...leased('postgres') },
-  { ...withAddedSchedule('bullmq.ts'), ...leased('postgres', 'redis') },
+  { ...nestWith('inPostgres, Replica'), ...on('postgres'), isRetried: false },
+  { ...nestWith('inMysql'), ...on('mysql'), isRetried: false },
+  { ...withAddedSchedule('express.ts'), ...on('postgres') },
+  { ...withAddedSchedule('fastify.ts'), ...on('postgres') },
+  { ...withAddedSchedule('bullmq.ts'), ...on('postgres', 'redis') },
   // This handler stands in for that of Next.js. compat/frameworks tests a slow run in the real server.
   {
     ...withAddedSchedule('nextjs/raft.ts', "process.on('SIGTERM', () => process.exit()); await startRaft();"),
-    ...leased('postgres'),
+    ...on('postgres'),
   },
-  { ...example('nestjs/main.ts'), ...IN_REGISTRY, survivesDeploy: true, isRetried: false },
-  { ...example('node-cron.ts'), ...IN_REGISTRY },
+  { ...example('nestjs/main.ts'), ...on(), isRetried: false },
+  { ...example('node-cron.ts'), ...on() },
   {
     name: 'src/docs/scheduling.md on nodes',
     code: recipesOf('src/docs/scheduling.md')('registry: true').code,
-    ...IN_REGISTRY,
+    ...on(),
   },
 ];

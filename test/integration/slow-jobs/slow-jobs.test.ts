@@ -57,7 +57,7 @@ async function expectTakeover({ fleet, expect, isRetried }: Scenario, fault: Obs
 }
 
 async function pause(scenario: Scenario): Promise<void> {
-  const { fleet, isLeased } = scenario;
+  const { fleet } = scenario;
   const fault = await disturb(fleet, 'SIGSTOP');
   await until(
     () => fleet.events('elected').at(-1)?.instance !== fault.instance,
@@ -65,23 +65,23 @@ async function pause(scenario: Scenario): Promise<void> {
   );
   await sleep(RETRY_MS);
   fault.instance.signal('SIGCONT');
-  await (isLeased ? expectToFinishInPlace : expectTakeover)(scenario, fault);
+  await expectToFinishInPlace(scenario, fault);
 }
 
 async function deploy(scenario: Scenario): Promise<void> {
-  const { fleet, expect, survivesDeploy } = scenario;
+  const { fleet, expect } = scenario;
   const fault = await disturb(fleet, 'SIGTERM');
-  await (survivesDeploy ? sleep(SHUTDOWN_MS) : fault.instance.ends());
-  await (survivesDeploy ? expectToFinishInPlace : expectTakeover)(scenario, fault);
+  await sleep(SHUTDOWN_MS);
+  await expectToFinishInPlace(scenario, fault);
   // `stopOnSignals` raises the signal again after the shutdown, so the exit code may be null.
   expect([0, null], fleet.output).toContain(await fault.instance.ends());
   await fleet.replace(fault.instance);
 }
 
 async function crash(scenario: Scenario): Promise<void> {
-  const { fleet, expect, isLeased } = scenario;
+  const { fleet, expect } = scenario;
   const waitMs = await expectTakeover(scenario, await disturb(fleet, 'SIGKILL'));
-  expect({ waitsForLease: waitMs > 0.9 * RUN_LEASE_MS }, fleet.output).toEqual({ waitsForLease: isLeased });
+  expect(waitMs, fleet.output).toBeGreaterThan(0.9 * RUN_LEASE_MS);
 }
 
 test.concurrent.for(PROGRAMS)(
