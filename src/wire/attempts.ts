@@ -40,6 +40,15 @@ export function describeAbortedReturn({ wasCanceled }: Outcome): string {
     : 'The job returned after its signal was aborted. The run is complete unless the job stops early.';
 }
 
+/**
+ * Returns the attempt whose run was canceled, but whose job is not known to have ended. Only its own instance can
+ * tell whether that job hangs, so every other instance must treat the attempt as a problem.
+ */
+export function cancelingAttemptOf(runs: Runs): ScheduleAttempt | undefined {
+  const running = runningAttemptOf(runs);
+  return running?.wasCanceled === true ? running : undefined;
+}
+
 /** Returns the time of the run that is in progress or waits for a retry, unless it is being canceled. */
 export function cancelableRunOf(runs: Runs): number | undefined {
   const { lastRun } = runs;

@@ -2,6 +2,7 @@
 
 import { sanitize, UNPRINTABLE } from '../../runtime/reporting/printable.js';
 import {
+  cancelingAttemptOf,
   cancelStateOf,
   canRunAgain,
   elapsedMsOf,
@@ -114,7 +115,8 @@ function problemsOf(schedule: ScheduleReport): readonly string[] {
 function stateOf(schedule: ScheduleReport): string {
   const { fault, pausedAtMs, unreadable } = schedule;
   const loss = describeRecentLoss(schedule) && 'run lost';
-  const states = [unreadable && 'unknown', fault?.state, loss, pausedAtMs !== undefined && 'paused'];
+  const problem = fault?.state ?? (cancelingAttemptOf(schedule) && 'canceling');
+  const states = [unreadable && 'unknown', problem, loss, pausedAtMs !== undefined && 'paused'];
   return states.filter(Boolean).join(', ') || 'ok';
 }
 

@@ -26,9 +26,6 @@ export interface PageSettings {
 
 const METHODS = ['GET', 'HEAD', 'POST'];
 
-/** How long a report waits for the check of the right to act. Each action is checked anyway. */
-const ACCESS_WAIT_MS = 1_000;
-
 /** Any other code means that the elector or its store is unavailable, and maps to 503. */
 const STATUSES: Readonly<Partial<Record<RaftErrorCode, number>>> = {
   BAD_REQUEST: 400,
@@ -75,14 +72,8 @@ export async function respond(request: PageRequest, settings: PageSettings): Pro
 
 /** Tells the page whether to offer actions. Other clients find out when they act. */
 async function accessOf({ query }: PageRequest, { controls, authorize }: PageSettings): Promise<object> {
-  if (!controls || authorize === undefined || !query.has('access')) return { controls };
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, ACCESS_WAIT_MS, { controls });
-    void authorize('control').then((refusal) => {
-      clearTimeout(timer);
-      resolve({ controls, isViewOnly: refusal !== null });
-    });
-  });
+  if (!controls || !query.has('access')) return { controls };
+  return { controls, isViewOnly: authorize !== undefined && (await authorize('control')) !== null };
 }
 
 /** Returns a 401 response if the request lacks the token. */

@@ -23,6 +23,8 @@ export interface View {
   /** The answer of the instance that the page describes. */
   readonly report: Report;
   readonly nowMs: number;
+  /** Whether the instance has stopped or no longer answers, so that the view describes only the past. */
+  readonly isOutdated: boolean;
   readonly schedules: readonly ScheduleReport[];
   readonly faults: readonly InstanceFault[];
   /** The `whileLeader` jobs of the instances that answered recently, starting with those of `report`. */
@@ -63,6 +65,7 @@ export class Answers {
     return {
       report,
       nowMs: newest.nowMs,
+      isOutdated: !report.isRunning,
       schedules: mergeSchedules(report, fresh),
       faults,
       jobs: current.flatMap(({ instance, jobs = [] }) => jobs.map((job) => ({ ...job, instance }))),

@@ -1,6 +1,13 @@
 // What a schedule's report means for an operator.
 
-import { cancelStateOf, isIncomplete, type Outcome, outcomeOfRun } from '../../wire/attempts.js';
+import {
+  cancelingAttemptOf,
+  cancelStateOf,
+  isIncomplete,
+  type Outcome,
+  outcomeOfRun,
+  sequelOf,
+} from '../../wire/attempts.js';
 import { describeRecentLoss } from '../../wire/recent-loss.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
 import type { Label } from './format.js';
@@ -30,6 +37,7 @@ export function troubleOf(schedule: ScheduleReport): Label | null {
   const last = lastOutcomeOf(schedule);
   if (fault?.state === 'hung') return ['hung', 'bad'];
   if (fault?.state === 'failed') return [last !== null && isIncomplete(last) ? 'failed' : 'run lost', 'bad'];
+  if (cancelingAttemptOf(schedule) !== undefined) return ['canceling', 'fair'];
   if (typeof lastRun?.retryAtMs === 'number') return ['retrying', 'fair'];
   if (fault !== null) return ['late', 'fair'];
   if (last !== null && isIncomplete(last)) return outcomeOf(last);
@@ -47,10 +55,14 @@ export function statusOf(schedule: ScheduleReport): Label {
   return last === null ? ['not run yet', 'neutral'] : outcomeOf(last);
 }
 
-/** Returns the status, and the pause if the status hides it. The row, the filter and the counts all use these. */
+/** Returns the status, and a cancel or a pause that it hides. The row, the filter and the counts all use these. */
 export function labelsOf(schedule: ScheduleReport): readonly Label[] {
   const status = statusOf(schedule);
-  return schedule.pausedAtMs === undefined || status === PAUSED ? [status] : [status, PAUSED];
+  const labels = [status];
+  const last = lastOutcomeOf(schedule);
+  if (last !== null && sequelOf(last) === 'retry canceled') labels.push(['retry canceled', 'fair']);
+  if (schedule.pausedAtMs !== undefined && status !== PAUSED) labels.push(PAUSED);
+  return labels;
 }
 
 export function lastOutcomeOf(schedule: ScheduleReport): Outcome | null {

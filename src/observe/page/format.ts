@@ -1,6 +1,8 @@
 export type Tone = 'good' | 'fair' | 'bad' | 'neutral';
 export type Label = readonly [text: string, tone: Tone];
 
+export const UNKNOWN: Label = ['unknown', 'neutral'];
+
 const UNITS = [
   [86_400, 'd'],
   [3_600, 'h'],
@@ -60,6 +62,13 @@ export function moment(atMs: number, timeZone?: string): string {
   const parts = Object.fromEntries(formatter.formatToParts(atMs).map(({ type, value }) => [type, value]));
   const { year, month, day, hour, minute, second, timeZoneName } = parts;
   return `${year}-${month}-${day} ${hour}:${minute}:${second} ${timeZoneName}`;
+}
+
+/** Rewrites the UTC times in a server's message, so that they match the times around it. */
+export function inTimeZone(message: string, timeZone: string): string {
+  return message.replaceAll(/\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z/g, (time) =>
+    moment(Date.parse(time), timeZone),
+  );
 }
 
 function createFormatter(timeZone: string | undefined): Intl.DateTimeFormat {

@@ -2,7 +2,7 @@ import { MAX_LISTED_JOBS } from '../../wire/schedules.js';
 import type { InstanceFault, View } from './answers.js';
 import { labelsOf, troubleOf } from './diagnosis.js';
 import { badge, find, html, show } from './dom.js';
-import { count, long, number, type Tone } from './format.js';
+import { count, long, number, type Tone, UNKNOWN } from './format.js';
 import { membersOf, troubledMembersOf } from './members.js';
 import { type Poller, pollersOf } from './pollers.js';
 import { isHandingOver } from './report.js';
@@ -18,11 +18,17 @@ const TONES: Readonly<Record<Poller['state'], Tone>> = {
 
 /** Shows how many jobs are in trouble, and lists the `whileLeader` jobs. */
 export function showJobs(view: View): void {
-  const { report, schedules, unreadable, instances } = view;
+  const { schedules, isOutdated } = view;
   const pollers = pollersOf(view);
   const troubled =
     pollers.filter(({ faults }) => faults.length > 0).length +
     schedules.filter((schedule) => troubleOf(schedule) !== null).length;
+  show('faults', ...pollers.map((poller) => drawPoller(poller, isOutdated)));
+  if (isOutdated) showUnknown(troubled);
+  else showVerdict(view, troubled);
+}
+
+function showVerdict({ report, schedules, unreadable, instances }: View, troubled: number): void {
   const isLeaderless = report.kind !== 'host' && report.leader === null;
   const members = membersOf(report);
   const alarms = [
@@ -31,7 +37,11 @@ export function showJobs(view: View): void {
     !isLeaderless && describeAttention(troubledMembersOf(members).length, 'member'),
   ].filter(Boolean);
   const waiting = isHandingOver(report) ? 'Handing over leadership' : 'Waiting for a leader';
-  const calm = members?.failuresTolerated === null ? 'The members’ state is unknown' : 'No problems reported';
+  // Another instance may know of a failed job, or of a lost run that a success cleared before this one read it.
+  const calm =
+    members?.failuresTolerated === null
+      ? 'The members’ state is unknown'
+      : 'No problems seen by this instance';
   show('verdict', alarms.join('; ') || (isLeaderless ? waiting : calm));
   find('verdict').classList.toggle('alarm', alarms.length > 0);
   show('unreadable', ...unreadable.map((text) => html('p', 'error', text)));
@@ -49,27 +59,34 @@ export function showJobs(view: View): void {
     instances > 1 && `${instances} instances answered in the last minute.`,
   ];
   show('counts', sentences.filter(Boolean).join(' '));
-  show('faults', ...pollers.map(drawPoller));
 }
 
-/** An alarm stays, but the absence of one is no longer known. */
-export function forgetVerdict(): void {
-  if (!find('verdict').classList.contains('alarm')) show('verdict', 'Unknown');
+/** An alarm about jobs stays, in the past tense, but the absence of one is no longer known. */
+function showUnknown(troubled: number): void {
+  show('verdict', troubled > 0 ? `${count(troubled, 'job')} needed attention` : 'Unknown');
+  find('verdict').classList.toggle('alarm', troubled > 0);
+  show('counts', 'The current state of the jobs and schedules is unknown.');
+  show('unreadable');
 }
 
 function describeAttention(troubled: number, noun: string): string | false {
   return troubled > 0 && `${count(troubled, noun)} ${troubled === 1 ? 'needs' : 'need'} attention`;
 }
 
-function drawPoller({ key, name, group, state, instance, faults }: Poller): Element {
+function drawPoller({ key, name, group, state, instance, faults }: Poller, isOutdated: boolean): Element {
+  const remark = isOutdated
+    ? `, last reported as ${state}`
+    : state === 'waiting'
+      ? ', which is not the leader'
+      : '';
   return html(
     'li',
     { 'data-key': key },
     html('b', '', html('bdi', '', name)),
     group !== undefined && ` in group ${group}`,
     ' ',
-    badge([state, TONES[state]]),
-    html('span', 'quiet', ` on ${instance}${state === 'waiting' ? ', which is not the leader' : ''}`),
+    badge(isOutdated ? UNKNOWN : [state, TONES[state]]),
+    html('span', 'quiet', ` on ${instance}${remark}`),
     ...[...new Set(faults.map(({ message }) => message))].map((message) => {
       const places = faults
         .filter((fault) => fault.message === message)

@@ -1,15 +1,20 @@
 import type { HostMetrics, RaftMetrics } from '../../wire/metrics-reply.js';
 import type { View } from './answers.js';
 import { type Child, find, html, show } from './dom.js';
-import { type Label, moment, number, rough } from './format.js';
+import { type Label, moment, number, rough, UNKNOWN } from './format.js';
 import { describeMembers, isHealthOutdated, membersOf, troubledMembersOf } from './members.js';
 import { summarizeNoLeader } from './no-leader.js';
 import { healthTextOf, isHandingOver, type Report } from './report.js';
 
 /** Shows which instance the page describes, who leads, and the health of the cluster. */
-export function showLeader({ report, nowMs }: View): void {
-  const { instance, metrics } = report;
-  show('ip', instance);
+export function showLeader({ report, nowMs, isOutdated }: View): void {
+  show('ip', report.instance);
+  if (isOutdated) forgetLeader(report);
+  else showLeadership(report, nowMs);
+}
+
+function showLeadership(report: Report, nowMs: number): void {
+  const { metrics } = report;
   showRole(roleOf(report));
   showHealth(report);
   showMembers(report);
@@ -17,10 +22,11 @@ export function showLeader({ report, nowMs }: View): void {
   else showSingleLeader(report, metrics, nowMs);
 }
 
-/** Removes every claim about leadership, because the instance may have died since its last answer. */
-export function forgetLeader(): void {
-  showRole(['unknown', 'neutral']);
+/** Removes every claim about leadership, because the instance has stopped, or may have died since its last answer. */
+function forgetLeader({ isRunning }: Report): void {
+  showRole(isRunning ? UNKNOWN : ['stopped', 'bad']);
   show('leader', 'Unknown');
+  find('leader').classList.remove('alarm');
   for (const id of ['since', 'health', 'next-step', 'members']) show(id);
   for (const id of ['diagnosis', 'lease']) find(id).hidden = true;
 }
@@ -62,8 +68,7 @@ function showHealth(report: Report): void {
 }
 
 function roleOf(report: Report): Label {
-  const { instance, leader, isRunning, metrics } = report;
-  if (!isRunning) return ['stopped', 'bad'];
+  const { instance, leader, metrics } = report;
   if (isHandingOver(report)) return ['handing over', 'fair'];
   if (metrics !== undefined) {
     if ('groups' in metrics) return ['group host', 'neutral'];

@@ -1,12 +1,12 @@
 import { afterEachAction } from './actions.js';
-import { Answers } from './answers.js';
+import { Answers, type View } from './answers.js';
 import { Backoff, POLL_MS } from './backoff.js';
 import { find, show } from './dom.js';
 import { fetchReport } from './fetch-report.js';
 import { long, moment } from './format.js';
-import { forgetVerdict, showJobs } from './jobs.js';
-import { forgetLeader, showLeader } from './leader.js';
-import { forgetRoles, showNodes } from './nodes.js';
+import { showJobs } from './jobs.js';
+import { showLeader } from './leader.js';
+import { forgetPeers, showNodes } from './nodes.js';
 import type { Report } from './report.js';
 import { showSchedules } from './schedule-list.js';
 import { hasToken, setToken } from './server.js';
@@ -23,7 +23,8 @@ let updatedAtMs: number | null = null;
 let polls = 0;
 let pollTimer: ReturnType<typeof setTimeout> | undefined;
 let staleTimer: ReturnType<typeof setTimeout> | undefined;
-let isStale = true;
+/** Null before the first answer, and while the page is stale. */
+let liveView: View | null = null;
 let failure: string | null = null;
 let isBlockedByPolicy = false;
 
@@ -43,7 +44,7 @@ async function poll(): Promise<void> {
   // A stored token would replace the browser's Basic credentials after the reload, too.
   if (reply.status === 401) setToken(null);
   failure = reply.message;
-  if (isStale || reply.kind !== 'outage') showStale();
+  if (liveView === null || reply.kind !== 'outage') showStale();
 }
 
 /** Polls ahead of time. A rate limiter may refuse that so soon after an action, so a failure does not count. */
@@ -66,37 +67,44 @@ function accept(report: Report, startedAtMs: number): void {
 
 /** Waits until the tab is visible. The old data stays dimmed until the next answer. */
 function rest(): void {
-  if (!isStale) showConnection('lost', 'connecting', '');
+  if (liveView !== null) showConnection('lost', 'connecting', '');
   markStale();
   document.addEventListener('visibilitychange', poll, { once: true });
 }
 
 function render(report: Report, intervalMs: number): void {
   const view = answers.add(report, performance.now());
-  showLeader(view);
-  showJobs(view);
-  showSchedules(view);
-  showNodes(view.report);
-  showStatistics(view.report);
+  draw(view);
   find('data').hidden = false;
   const { instance, isRunning } = view.report;
   const pace = intervalMs > POLL_MS ? `slowed down, updates every ${long(intervalMs)}` : 'live';
   if (isRunning) showConnection('live', pace, '');
-  else showConnection('lost', 'stopped', `${instance} is not running, so this state may be outdated.`);
+  else
+    showConnection(
+      'lost',
+      'stopped',
+      `${instance} is not running, so it does not know the state of the cluster.`,
+    );
   updatedAtMs = Date.now();
-  isStale = false;
+  liveView = view;
   clearTimeout(staleTimer);
   staleTimer = setTimeout(showStale, intervalMs + GRACE_MS);
+}
+
+function draw(view: View): void {
+  showLeader(view);
+  showJobs(view);
+  showSchedules(view);
+  showNodes(view.report);
+  if (view.isOutdated) forgetPeers();
+  showStatistics(view.report);
 }
 
 /** Withdraws what holds only for the moment, such as who leads. */
 function markStale(): void {
   clearTimeout(staleTimer);
-  if (isStale) return;
-  isStale = true;
-  forgetLeader();
-  forgetRoles();
-  forgetVerdict();
+  if (liveView !== null) draw({ ...liveView, isOutdated: true });
+  liveView = null;
 }
 
 function showStale(): void {

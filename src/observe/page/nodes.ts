@@ -1,12 +1,11 @@
 import type { HostMetrics, LinkMetrics, PeerMetrics, RaftMetrics } from '../../wire/metrics-reply.js';
 import type { MembersReport } from '../../wire/schedules.js';
 import { badge, find, html, patch, show, svg } from './dom.js';
-import { type Label, long, number, short } from './format.js';
+import { type Label, long, number, short, UNKNOWN } from './format.js';
 import { isServedByTransport } from './leader.js';
 import type { Report } from './report.js';
 
 const TREND_LENGTH = 60;
-const UNKNOWN: Label = ['unknown', 'neutral'];
 
 /** A host knows only the link to a peer, and a node has no link to itself. */
 type Peer = Pick<LinkMetrics, 'ip'> & Partial<PeerMetrics> & { readonly isSelf?: boolean };
@@ -50,10 +49,14 @@ export function showNodes(report: Report): void {
   show('note', isPartial && `Only the leader contacts every node.${advice}`);
 }
 
-export function forgetRoles(): void {
+/** Leaves only the ids in the table. */
+export function forgetPeers(): void {
   shown = null;
-  for (const { cells } of find<HTMLTableSectionElement>('peers').rows)
-    patch(cells[1] as Element, [badge(UNKNOWN)]);
+  for (const { cells } of find<HTMLTableSectionElement>('peers').rows) {
+    const [, role, ...figures] = cells;
+    patch(role as Element, [badge(UNKNOWN)]);
+    for (const figure of figures) patch(figure, [figure.classList.contains('n') && '–']);
+  }
 }
 
 function rowOf(cluster: Cluster, peer: Peer): Element {

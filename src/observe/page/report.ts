@@ -5,7 +5,7 @@ import type { JobsReport } from '../../wire/schedules.js';
 export interface Report extends JobsReport {
   readonly controls: boolean;
   /** Whether the application denies this user the controls. The server says so only for `&access`. */
-  readonly isViewOnly?: boolean;
+  readonly isViewOnly?: boolean | undefined;
 }
 
 export function healthTextOf({ metrics, handover }: Report): string {

@@ -41,8 +41,9 @@ class Row {
     this.element.remove();
   }
 
-  draw({ nowMs, report: { controls, isViewOnly } }: View): void {
-    const options = { nowMs, controls: controls && !isViewOnly, isOpen: this.#isOpen };
+  draw({ nowMs, isOutdated, report: { controls, isViewOnly, errors } }: View): void {
+    const mayAct = controls && isViewOnly === false && !isOutdated;
+    const options = { nowMs, isOutdated, errors, controls: mayAct, isOpen: this.#isOpen };
     const signature = signatureOf(this.schedule, options);
     if (signature === this.#signature) return;
     this.#signature = signature;

@@ -1,5 +1,6 @@
 import {
   cancelableRunOf,
+  cancelingAttemptOf,
   canRunAgain,
   describeAbortedReturn,
   elapsedMsOf,
@@ -14,14 +15,18 @@ import type { Action } from './actions.js';
 import { drawBars } from './bars.js';
 import { labelsOf, lastOutcomeOf, outcomeOf, troubleOf } from './diagnosis.js';
 import { badge, type Child, html } from './dom.js';
-import { moment, relative, short } from './format.js';
+import { inTimeZone, moment, relative, short, UNKNOWN } from './format.js';
 
 const COLUMNS = ['Run for', 'Attempt', 'Started', 'Duration', 'Instance', 'Outcome', ''];
 
 export interface RowOptions {
   readonly nowMs: number;
   readonly isOpen: boolean;
+  /** See `View`. */
+  readonly isOutdated: boolean;
   readonly controls: boolean;
+  /** Whether the report includes the texts of errors. */
+  readonly errors: boolean;
 }
 
 /** Draws the contents of a schedule's row. Its times are in the schedule's time zone, like its expression. */
@@ -34,19 +39,16 @@ export function drawRow(schedule: ScheduleReport, options: RowOptions): readonly
 }
 
 /** Returns a string that changes whenever the row would, and is much cheaper than drawing it. */
-export function signatureOf(schedule: ScheduleReport, { nowMs, isOpen, controls }: RowOptions): string {
+export function signatureOf(schedule: ScheduleReport, { nowMs, ...options }: RowOptions): string {
   const { lastRun } = schedule;
   const times = [lastRun?.startedAtMs, nextOf(schedule).atMs].map((atMs) => relative(atMs ?? nowMs, nowMs));
-  return JSON.stringify([
-    schedule,
-    isOpen,
-    controls,
-    lastOutcomeOf(schedule)?.result === 'running' ? nowMs : times,
-  ]);
+  return JSON.stringify([schedule, options, lastOutcomeOf(schedule)?.result === 'running' ? nowMs : times]);
 }
 
-function drawOverview(schedule: ScheduleReport, { nowMs, isOpen }: RowOptions): Element {
-  const { name, cron, timeZone, lastRun, attempts } = schedule;
+function drawOverview(schedule: ScheduleReport, options: RowOptions): Element {
+  const { nowMs, isOpen, isOutdated } = options;
+  const { name, cron, timeZone, lastRun } = schedule;
+  const attempts = knownAttemptsOf(schedule, options);
   const when = (label: string, text: string, atMs: number | null | undefined): Element =>
     html(
       'div',
@@ -54,7 +56,7 @@ function drawOverview(schedule: ScheduleReport, { nowMs, isOpen }: RowOptions): 
       text,
       typeof atMs === 'number' && html('time', '', moment(atMs, timeZone)),
     );
-  const next = nextOf(schedule);
+  const next = isOutdated ? UNKNOWN_NEXT : nextOf(schedule);
   return html(
     'div',
     'overview',
@@ -64,9 +66,13 @@ function drawOverview(schedule: ScheduleReport, { nowMs, isOpen }: RowOptions): 
       html('bdi', '', name),
       html('span', '', `${cron} (${timeZone})`),
     ),
-    html('div', 'status', ...labelsOf(schedule).map(badge)),
+    html('div', 'status', ...(isOutdated ? [UNKNOWN] : labelsOf(schedule)).map(badge)),
     html('div', 'chart', attempts.length > 0 && drawBars(attempts, nowMs)),
-    when('Last run', describeLastRun(schedule, nowMs), (runningAttemptOf(schedule) ?? lastRun)?.startedAtMs),
+    when(
+      'Last run',
+      describeLastRun(schedule, options),
+      (runningAttemptOf(schedule) ?? lastRun)?.startedAtMs,
+    ),
     when(
       'Next run',
       next.describe(relative(next.atMs ?? nowMs, nowMs), (next.atMs ?? nowMs) < nowMs - 1_000),
@@ -75,8 +81,20 @@ function drawOverview(schedule: ScheduleReport, { nowMs, isOpen }: RowOptions): 
   );
 }
 
-function describeLastRun(schedule: ScheduleReport, nowMs: number): string {
+/** An attempt that was running may have ended since the state was last read. */
+function knownAttemptsOf(
+  { attempts, unreadable }: ScheduleReport,
+  { isOutdated }: RowOptions,
+): readonly ScheduleAttempt[] {
+  if (!isOutdated && unreadable === undefined) return attempts;
+  return attempts.map((attempt) =>
+    attempt.result === 'running' ? { ...attempt, result: 'unknown' } : attempt,
+  );
+}
+
+function describeLastRun(schedule: ScheduleReport, { nowMs, isOutdated }: RowOptions): string {
   const { lastRun, unreadable } = schedule;
+  if (isOutdated) return lastRun === null ? 'unknown' : 'last seen';
   if (lastRun === null) return unreadable === undefined ? 'never' : 'unknown';
   const distance = relative(lastRun.startedAtMs, nowMs);
   if (unreadable !== undefined) return `${distance}, or later`;
@@ -89,8 +107,10 @@ interface Next {
   readonly describe: (distance: string, isPast: boolean) => string;
 }
 
+const UNKNOWN_NEXT: Next = { atMs: null, describe: () => 'unknown' };
+
 function nextOf({ lastRun, requestedRunAtMs, pausedAtMs, nextRunAtMs, unreadable }: ScheduleReport): Next {
-  if (unreadable !== undefined) return { atMs: null, describe: () => 'unknown' };
+  if (unreadable !== undefined) return UNKNOWN_NEXT;
   if (requestedRunAtMs !== undefined) return { atMs: requestedRunAtMs, describe: () => 'requested, for' };
   const retryAtMs = lastRun?.retryAtMs ?? null;
   if (retryAtMs === null && pausedAtMs !== undefined)
@@ -101,7 +121,7 @@ function nextOf({ lastRun, requestedRunAtMs, pausedAtMs, nextRunAtMs, unreadable
   return { atMs, describe: (distance, isPast) => `${prefix}${isPast ? 'due ' : ''}${distance}` };
 }
 
-function drawTrouble(schedule: ScheduleReport, { controls }: RowOptions): Child {
+function drawTrouble(schedule: ScheduleReport, { controls, errors, isOutdated }: RowOptions): Child {
   const trouble = troubleOf(schedule);
   if (trouble === null) return false;
   const { fault, attempts, timeZone, lostRuns } = schedule;
@@ -111,6 +131,7 @@ function drawTrouble(schedule: ScheduleReport, { controls }: RowOptions): Child 
   }));
   const recentLoss = describeRecentLoss(schedule);
   const last = lastOutcomeOf(schedule);
+  const canceling = fault?.state === 'hung' ? undefined : cancelingAttemptOf(schedule);
   const isRange = lostRuns !== undefined && lostRuns.firstMs !== lostRuns.lastMs;
   // A fault that quotes the error would only repeat what follows.
   const isRepeated = runs.some(({ attempt }) => attempt?.error && fault?.message.includes(attempt.error));
@@ -121,7 +142,7 @@ function drawTrouble(schedule: ScheduleReport, { controls }: RowOptions): Child 
       html(
         'div',
         '',
-        attempt?.error !== undefined && html('code', 'error', attempt.error),
+        attempt !== undefined && drawError(attempt, errors),
         html(
           'p',
           'quiet',
@@ -134,11 +155,25 @@ function drawTrouble(schedule: ScheduleReport, { controls }: RowOptions): Child 
   return html(
     'div',
     { class: `trouble ${trouble[1]}`, 'data-key': 'trouble' },
-    fault !== null && (isRange || !isRepeated) && html('p', 'error', fault.message),
-    recentLoss !== null && html('p', 'error', recentLoss),
+    isOutdated && html('p', 'quiet', 'At the last update:'),
+    fault !== null && (isRange || !isRepeated) && html('p', 'error', inTimeZone(fault.message, timeZone)),
+    recentLoss !== null && html('p', 'error', inTimeZone(recentLoss, timeZone)),
+    canceling !== undefined &&
+      html(
+        'p',
+        '',
+        `An operator canceled the run, but its job on ${canceling.instance} has not been seen to end. If this lasts, the job ignores its signal or that instance has died; see "Stop a harmful run" in operating-schedules.md.`,
+      ),
     last?.wasAborted === true && html('p', '', describeAbortedReturn(last)),
     ...items,
   );
+}
+
+/** Every failure has an error, so if a report with errors lacks it, the history did not store it. */
+function drawError({ error, result, instance }: ScheduleAttempt, errors: boolean): Child {
+  if (error !== undefined) return html('code', 'error', error);
+  const note = `The error was not stored, because history is 'no-errors', the default in a registry without a secret. See the log of ${instance}.`;
+  return errors && (result === 'failed' || result === 'timedOut') && html('p', '', note);
 }
 
 function summaryOf(attempt: ScheduleAttempt): string {
@@ -149,8 +184,9 @@ function summaryOf(attempt: ScheduleAttempt): string {
 }
 
 function drawDetails(schedule: ScheduleReport, options: RowOptions): Element {
-  const { attempts, lastSuccessAtMs, timeZone, pausedAtMs, unreadable } = schedule;
-  if (unreadable !== undefined && attempts.length === 0)
+  const { pausedAtMs, unreadable } = schedule;
+  const attempts = knownAttemptsOf(schedule, options);
+  if ((options.isOutdated || unreadable !== undefined) && attempts.length === 0)
     return html('p', 'details quiet', 'The attempts are unknown, because the state cannot be read.');
   const table = html(
     'table',
@@ -164,11 +200,7 @@ function drawDetails(schedule: ScheduleReport, options: RowOptions): Element {
     html(
       'p',
       'buttons',
-      html(
-        'span',
-        'quiet',
-        `Last success: ${lastSuccessAtMs === null ? 'never' : moment(lastSuccessAtMs, timeZone)}`,
-      ),
+      html('span', 'quiet', describeLastSuccess(schedule, options)),
       ...(options.controls ? stopButtons(schedule) : []),
       options.controls && button('runNow', 'Run now'),
       options.controls && (pausedAtMs === undefined ? button('pause', 'Pause') : button('resume', 'Resume')),
@@ -177,12 +209,26 @@ function drawDetails(schedule: ScheduleReport, options: RowOptions): Element {
   );
 }
 
+/** The state counts a return after an abort as a success, but the row calls that attempt canceled or aborted. */
+function describeLastSuccess(
+  { attempts, lastSuccessAtMs, timeZone }: ScheduleReport,
+  { isOutdated }: RowOptions,
+): string {
+  if (lastSuccessAtMs === null) return `Last success: ${isOutdated ? 'unknown' : 'never'}`;
+  const time = moment(lastSuccessAtMs, timeZone);
+  const aborted = attempts.find(
+    ({ wasAborted, finishedAtMs }) => wasAborted && finishedAtMs === lastSuccessAtMs,
+  );
+  if (aborted === undefined) return `Last success: ${time}`;
+  return `Last return: ${time}, after ${aborted.wasCanceled ? 'a cancel' : 'an abort'}`;
+}
+
 function drawAttempt(
   schedule: ScheduleReport,
   attempt: ScheduleAttempt,
-  { nowMs, controls }: RowOptions,
+  { nowMs, controls, errors }: RowOptions,
 ): Element {
-  const { scheduledAtMs, startedAtMs, instance, error, isManual } = attempt;
+  const { scheduledAtMs, startedAtMs, instance, isManual } = attempt;
   const sequel = sequelOf(attempt);
   const cell = (label: string, text: string, kind = 'num'): Element =>
     html('td', { class: kind, 'data-label': label }, text);
@@ -200,9 +246,8 @@ function drawAttempt(
     html('td', 'outcome', badge(outcomeOf(attempt)), sequel !== null && html('p', 'quiet', sequel)),
     html('td', 'n', controls && isLatestOfRun && runAgainButton(schedule, scheduledAtMs)),
   );
-  const reason =
-    error !== undefined &&
-    html('tr', 'reason', html('td', { colspan: COLUMNS.length }, html('code', 'error', error)));
+  const error = drawError(attempt, errors);
+  const reason = error !== false && html('tr', 'reason', html('td', { colspan: COLUMNS.length }, error));
   return html('tbody', { 'data-key': `${scheduledAtMs} ${startedAtMs}` }, facts, reason);
 }
 

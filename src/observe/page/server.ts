@@ -26,10 +26,10 @@ export function setToken(value: string | null): void {
   }
 }
 
-export function get<Body>(query: string): Promise<Reply<Body>> {
+export function get<Body>(query: string, timeoutMs = 10_000): Promise<Reply<Body>> {
   // A token from the page's URL stays in the URL, so that the server can reject it while controls are on.
   const inUrl = token === null ? new URLSearchParams(location.search).get('token') : null;
-  return send('GET', `${query}${inUrl === null ? '' : `&token=${encodeURIComponent(inUrl)}`}`, 10_000);
+  return send('GET', `${query}${inUrl === null ? '' : `&token=${encodeURIComponent(inUrl)}`}`, timeoutMs);
 }
 
 export function post<Body>(query: Record<string, string>): Promise<Reply<Body>> {

@@ -158,14 +158,14 @@ test('offers an old failure again unless a later attempt completed its run', asy
   ];
   const { page } = await open(reportOf([scheduleOf('report', attempts)]));
   await page.locator('.toggle').click();
-  expect(await texts(page, '.details td:last-child')).toEqual(['', '', '', 'Run again']);
+  expect(await texts(page, '.details td.n')).toEqual(['', '', '', 'Run again']);
 });
 
 test('sends each action once, and only after a confirmation', async () => {
   const schedule = 'eu/a&b=c #1+';
   const { page, server } = await open(reportOf([failedSchedule(schedule)]));
   await page.getByRole('button', { name: 'Run again' }).click();
-  await page.getByRole('button', { name: 'Cancel' }).click();
+  await page.getByRole('button', { name: 'Go back' }).click();
   await confirm(page, 'Run again');
   await until(page, '#result', `Requested the run of “${schedule}” for 2027-01-10 03:00:00 UTC.`);
   await confirm(page, 'Run now');
@@ -211,7 +211,7 @@ test('works by keyboard, and keeps the focus in a row whose button disappears', 
     for (const key of keys) await page.keyboard.press(key);
   };
   await press('Tab', 'Tab', 'Tab', 'Enter');
-  expect(await focused(page)).toBe('Cancel');
+  expect(await focused(page)).toBe('Go back');
   await press('Escape');
   expect(await focused(page)).toBe('Run again');
   await press('Enter', 'Tab', 'Enter');

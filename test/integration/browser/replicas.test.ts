@@ -117,7 +117,7 @@ test.runIf(await hasPostgres())(
     await page.locator('.trouble').getByRole('button', { name: 'Run again' }).click();
     await page.getByRole('dialog').getByRole('button', { name: 'Run again' }).click();
     await page.locator('#result', { hasText: /^Requested the run of “report” for / }).waitFor();
-    await page.locator('#verdict', { hasText: 'No problems reported' }).waitFor();
+    await page.locator('#verdict', { hasText: 'No problems seen by this instance' }).waitFor();
     expect([b, c, d].flatMap(({ run }) => run.output.match(/sent the report.*/g) ?? [])).toEqual([
       `sent the report for ${iso}`,
     ]);

@@ -362,6 +362,7 @@ describe('raftbeat schedules --cancel', () => {
     );
     expect(await run(...CANCEL)).toContain(`Canceled the run of "report" for ${DUE}.`);
     expect(await run()).toContain(`canceling on ${ip}`);
+    expect(await run('report')).toContain('): canceling\n');
     end?.();
     expect(await run('report')).toMatch(/: ok\n.* canceled +.*an operator canceled the run.*--run-again/s);
     expect(JSON.parse(await run(...CANCEL, '--json'))).toMatchObject({

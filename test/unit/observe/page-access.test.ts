@@ -1,6 +1,7 @@
 // How the page finds out whether its user may act.
 import { type DashboardOptions, dashboard } from 'raftbeat/dashboard';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { TOKEN } from '../../support/dashboard/mounted.js';
 import { elected } from '../../support/schedules/service.js';
 
 async function mount(options: DashboardOptions<Request>) {
@@ -26,14 +27,23 @@ test('says that a user may act, so that the buttons come back', async () => {
   expect(await get('json&page&access')).toMatchObject({ isViewOnly: false });
 });
 
-test('a slow check of the right to act delays the data by one second only', async () => {
-  const authorize = vi.fn((_: unknown, access: string) => access === 'view' || new Promise<never>(() => {}));
-  const get = await mount({ authorize, controls: true });
+test('says that a user may act if there is only a token', async () => {
+  const jobs = dashboard((await elected('replicas')).leader.raft, { token: TOKEN, controls: true });
+  const headers = { authorization: `Bearer ${TOKEN}` };
+  const response = await jobs.fetch(new Request('http://app/?json&page&access', { headers }));
+  expect(await response.json()).toMatchObject({ isViewOnly: false });
+});
+
+test.each([
+  [1_200, false, true],
+  [1_200, true, false],
+  [11_000, true, true],
+])('if authorize takes %d ms to return %s, isViewOnly is %s', async (ms, result, isViewOnly) => {
+  const slowly = () => new Promise<boolean>((resolve) => setTimeout(resolve, ms, result));
+  const get = await mount({ authorize: (_, access) => access === 'view' || slowly(), controls: true });
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const report = get('json&page&access');
-  await vi.advanceTimersByTimeAsync(1_000);
-  expect(authorize).toHaveBeenCalledTimes(2);
-  expect(await report).toHaveProperty('schedules');
-  expect(await report).not.toHaveProperty('isViewOnly');
+  await vi.advanceTimersByTimeAsync(ms);
+  expect(await report).toMatchObject({ isViewOnly });
 });

@@ -1,0 +1,230 @@
+// The page claims only what its instance knows. Most services run on virtual time.
+import { once } from 'node:events';
+import type { Page } from 'playwright-core';
+import { MemoryStore, RaftNode } from 'raftbeat';
+import { dashboard } from 'raftbeat/dashboard';
+import { HttpTransport } from 'raftbeat/http';
+import { cancelRun, schedule } from 'raftbeat/schedule';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
+import { act, LiveDashboard, texts, until, visit } from '../../support/dashboard/live-page.js';
+import { listen } from '../../support/dashboard/proxy.js';
+import { runningClock } from '../../support/patient-clock.js';
+import { freeAddress } from '../../support/ports.js';
+import { fail, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { elected, KINDS, type Kind, type Service } from '../../support/schedules/service.js';
+import { closeBrowser } from '../../support/servers/chromium.js';
+
+afterAll(closeBrowser);
+
+const start = (kind: Kind = 'replicas') => elected(kind, { logger: { info() {}, warn() {}, error() {} } });
+const nextPoll = (page: Page) => page.waitForResponse((response) => response.url().includes('json'));
+
+async function open(service: Service, raft: Parameters<typeof dashboard>[0] = service.followers[0].raft) {
+  const live = new LiveDashboard(service, raft);
+  const server = { isUp: true };
+  const page = await visit(
+    await listen((request, response) =>
+      server.isUp ? live.listener(request, response) : response.destroy(),
+    ),
+  );
+  return { live, page, server };
+}
+
+test.each(KINDS)('on a follower of %s, a canceled job needs attention until it has ended', async (kind) => {
+  const service = (await start(kind)).add({ cron: '30 * * * * *' }, (_, on) => on.work(30_000).then(fail));
+  await service.runTo(12);
+  const { live, page } = await open(service);
+  await page.click('.toggle');
+  await act(page, 'Stop run');
+  await until(page, '#result', 'Canceled the run');
+  await live.advance(22_000);
+  await nextPoll(page);
+  await until(page, '.status', 'canceling');
+  expect(service.leader.faults).toMatchObject([{ state: 'hung' }]);
+  expect(await texts(page, '#verdict, .status')).toEqual(['1 job needs attention', 'canceling']);
+  expect(await page.innerText('.trouble')).toContain(
+    `its job on ${service.leader.ip} has not been seen to end`,
+  );
+  await live.advance(10_000);
+  await until(page, '.status', 'canceled');
+  expect(await page.innerText('.trouble')).not.toContain('seen to end');
+});
+
+test('a follower that missed the runs skipped in an outage limits its all-clear to itself', async () => {
+  const service = (await start()).add({ cron: '*/3 * * * * *' });
+  await service.runTo(12);
+  const [follower] = service.followers;
+  service.isRecordDown = follower.isDisconnected = true;
+  await service.runTo(47);
+  service.isRecordDown = false;
+  // The follower reconnects after a success has cleared the stored loss.
+  await service.runTo(60);
+  follower.isDisconnected = false;
+  await service.runTo(65);
+  const ofLeader = await open(service, service.leader.raft);
+  expect(await ofLeader.page.innerText('.status')).toBe('run lost');
+  const { page } = await open(service, follower.raft);
+  expect(await page.innerText('#verdict')).toBe('No problems seen by this instance');
+});
+
+test.each([
+  ['node', 'nodes', 'raft'],
+  ['replica', 'replicas', 'raft'],
+  ['group', 'groups', 'raft'],
+  ['host', 'groups', 'process'],
+] as const)('a stopped %s knows neither the leader nor the schedules', async (_, kind, target) => {
+  const service = (await start(kind)).add();
+  await service.runTo(12);
+  const [follower] = service.followers;
+  await service.finish(follower.process.stop());
+  const { page } = await open(service, follower[target]);
+  expect(await texts(page, '#state, #leader, #verdict, #counts')).toEqual([
+    'stopped',
+    'Unknown',
+    'Unknown',
+    'The current state of the jobs and schedules is unknown.',
+  ]);
+  expect(await page.innerText('body')).not.toMatch(/no leader|a leader|no schedules|waiting|was lost/i);
+});
+
+test.each(KINDS)('once the server of %s is gone, nothing is in the present tense', async (kind) => {
+  const service = (await start(kind))
+    .add({}, (_, on) => on.work(60_000))
+    .add({ name: 'stock', retryDelaysMs: [8_000] }, fail)
+    .add({ name: 'tax' });
+  const { ip, raft } = service.leader;
+  void raft.whileLeader(({ signal }) => once(signal, 'abort'), { name: 'poll' });
+  await service.runTo(12);
+  const { page, server } = await open(service, raft);
+  for (const toggle of await page.locator('.toggle').all()) await toggle.click();
+  const claims = () => texts(page, '#verdict, #counts, #faults, .status, #schedules button');
+  const before = await claims();
+  expect(await page.innerText('#schedules')).toContain(`running on ${ip}`);
+
+  server.isUp = false;
+  await until(page, '#banner', 'the server is unreachable');
+  expect(await texts(page, '#verdict, #faults li, .status')).toEqual([
+    '1 job needed attention',
+    expect.stringContaining(`unknown on ${ip}, last reported as running`),
+    ...Array(3).fill('unknown'),
+  ]);
+  expect(await texts(page, '.when, #peers, .details, #counts').then(String)).not.toMatch(
+    /running|\bnow\b|\bago\b|\bin \d|retrying|never/,
+  );
+  expect(await page.locator('.bars[aria-label*=running]').count()).toBe(0);
+  expect(await page.innerText('.trouble')).toMatch(/^At the last update:.*attempt 1 failed/s);
+
+  server.isUp = true;
+  await until(page, '#link-text', /^live$/);
+  expect(await claims()).toEqual(before);
+});
+
+test.each([
+  [false, [], 'You may view the schedules, but not change them.'],
+  [true, ['Run now', 'Pause'], ''],
+])('has no buttons, but keeps updating, until a slow authorize returns %s', async (result, buttons, note) => {
+  const service = (await start()).add();
+  await service.runTo(12);
+  let decide = (_: boolean): void => {};
+  const check = vi.fn(() => new Promise<boolean>((resolve) => (decide = resolve)));
+  const authorize = (_: unknown, access: string) => access === 'view' || check();
+  const page = await visit(await listen(dashboard(service.leader.raft, { authorize, controls: true })));
+  await page.click('.toggle');
+  await nextPoll(page);
+  expect(await texts(page, '#link-text, .details button, #limits')).toEqual(['live', '']);
+  decide(result);
+  await until(page, '#scheduling', note || 'Run now');
+  expect(await texts(page, '.details button, #limits')).toEqual([...buttons, note]);
+  expect(check).toHaveBeenCalledOnce();
+});
+
+test('asks again if an instance of the last release does not say whether the user may act', async () => {
+  const service = (await start()).add();
+  await service.runTo(12);
+  const jobs = dashboard(service.leader.raft, { authorize: () => true, controls: true });
+  let isOld = true;
+  const page = await visit(
+    await listen((request, response) => {
+      if (isOld) request.url = request.url?.replace('&access', '');
+      jobs(request, response);
+    }),
+  );
+  await page.click('.toggle');
+  expect(await texts(page, '.details button')).toEqual([]);
+  isOld = false;
+  await until(page, '.details', 'Run now');
+  expect(await page.evaluate('performance.now()')).toBeLessThan(60_000);
+});
+
+test('does not call the return of a canceled job its last success', async () => {
+  const service = (await start()).add(
+    {},
+    ({ signal }) => service.ticks.length === 1 && once(signal, 'abort'),
+  );
+  await service.runTo(12);
+  const { live, page } = await open(service);
+  await page.click('.toggle');
+  await act(page, 'Stop run');
+  await until(page, '#result', 'Canceled the run');
+  await live.advance(4_000);
+  await until(page, '.status', 'canceled');
+  expect(await page.innerText('.details .buttons span')).toMatch(/^Last return: .* UTC, after a cancel$/);
+  await live.advance(6_000);
+  await until(page, '.details', /Last success: \d/);
+});
+
+test('says why a failure on a node without a secret has no error text', async () => {
+  const ip = await freeAddress();
+  const parts = { transport: new HttpTransport(), store: new MemoryStore(), clock: runningClock() };
+  const node = new RaftNode({ ip, registry: true, ...parts }).on('error', () => {});
+  onTestFinished(() => node.stop());
+  await node.start();
+  void schedule(node, { name: 'report', cron: '0 3 1 1 *', firstRun: 'at-startup', maxAttempts: 1 }, fail);
+  const page = await visit(await listen(dashboard(node, { authorize: () => true })));
+  await page.click('.toggle');
+  await until(page, '.outcome', 'failed');
+  const note = `The error was not stored, because history is 'no-errors', the default in a registry without a secret. See the log of ${ip}.`;
+  expect(await page.innerText('.trouble')).toContain(note);
+  expect(await texts(page, '.reason')).toEqual([note]);
+
+  // The status page hides errors, so it cannot tell whether they are stored.
+  const statusPage = await visit(`http://${ip}/raft/ui`);
+  await statusPage.click('.toggle');
+  expect(await statusPage.innerText('#scheduling')).toContain('Errors are hidden');
+  expect(await statusPage.innerText('#scheduling')).not.toContain('not stored');
+});
+
+test('the dialog that stops a run has no button named "Cancel"', async () => {
+  const service = (await start()).add({}, (_, on) => on.work(5_000));
+  await service.runTo(12);
+  const { page } = await open(service);
+  await page.click('.toggle');
+  await page.getByRole('button', { name: 'Stop run' }).click();
+  expect(await texts(page, 'dialog button')).toEqual(['Go back', 'Stop run']);
+});
+
+test('a schedule whose retry was canceled is counted and found as canceled', async () => {
+  const service = (await start()).add({ retryDelaysMs: [8_000] }, fail).add({ name: 'stock' });
+  await service.runTo(12);
+  const [{ raft }] = service.followers;
+  await service.finish(cancelRun(raft, 'report', new Date(wallMs(10))));
+  const { page } = await open(service, raft);
+  expect(await page.innerText('#counts')).toBe('2 schedules: 1 failed, 1 retry canceled, 1 succeeded.');
+  await page.getByRole('searchbox').fill('canceled');
+  expect(await texts(page, '.toggle bdi')).toEqual(['report']);
+});
+
+test('a trouble box gives every time in the schedule’s zone', async () => {
+  const service = (await start()).add(
+    { timeZone: 'Asia/Tokyo', maxAttempts: 1 },
+    ({ scheduledAt }) => scheduledAt.getTime() < wallMs(25) && fail(),
+  );
+  await service.runTo(22);
+  const { live, page } = await open(service);
+  const zones = async () => new Set((await page.innerText('.trouble')).match(/(?<=:\d\d:\d\d)[. ][\w+]+/g));
+  expect(await page.innerText('.trouble')).toContain('gave up on the runs from');
+  expect(await zones()).toEqual(new Set([' GMT+9']));
+  await live.advance(10_000);
+  await until(page, '.trouble', 'recently skipped or gave up');
+  expect(await zones()).toEqual(new Set([' GMT+9']));
+});
