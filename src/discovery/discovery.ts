@@ -17,6 +17,8 @@ const debug = createDebug('raftbeat:discovery');
 const DEBOUNCE_MS = 20;
 /** How long discovery may make no progress before it warns. Shorter delays are normal while peers start. */
 export const STALLED_AFTER_MS = 30_000;
+/** The shortest time between two printed errors while lookups keep failing. Their text may differ each time. */
+const REPRINT_AFTER_MS = 60_000;
 
 /** Options for {@link Discovery}. */
 export interface DiscoveryOptions {
@@ -32,7 +34,8 @@ export interface DiscoveryOptions {
 }
 
 /**
- * Events of {@link Discovery}. Errors and warnings without a listener are printed to stderr, once per cause.
+ * Events of {@link Discovery}. Errors and warnings without a listener are printed to stderr. While lookups
+ * keep failing, only a changed error is printed, at most once a minute.
  */
 export interface DiscoveryEvents {
   /** The peers or their addresses have changed. */
@@ -54,12 +57,14 @@ export class Discovery extends Emitter<DiscoveryEvents> {
   readonly #find: Find;
   readonly #refreshMs: number;
   readonly #lookups = new Waiters<readonly FoundPeer[]>();
-  readonly #stderr = new StderrFallback('discovery');
+  readonly #stderr = new StderrFallback('discovery', systemClock);
   readonly #unwatch: () => void;
   #peers: readonly FoundPeer[] = [];
   /** The function that cancels the timer for the next lookup, or null while a lookup is running. */
   #cancelTimer: (() => void) | null = null;
   #changedDuringLookup = false;
+  /** The last lookup error that was printed, or null if a lookup has succeeded since. */
+  #printedFailure: { readonly message: string; readonly at: number } | null = null;
   #wasEmpty = true;
   #isClosed = false;
 
@@ -127,6 +132,7 @@ export class Discovery extends Emitter<DiscoveryEvents> {
     this.#unwatch();
     this.#cancelTimer?.();
     this.#lookups.rejectAll(closedError());
+    this.#stderr.flush();
   }
 
   /** Calls `close` at the end of a `using` block. */
@@ -150,6 +156,7 @@ export class Discovery extends Emitter<DiscoveryEvents> {
     const stalled = this.#warnLater(() => `a peer lookup has not finished after ${STALLED_AFTER_MS} ms`);
     try {
       this.#update((await this.#find()).map(checkFound));
+      this.#printedFailure = null;
     } catch (cause) {
       this.#report(
         'error',
@@ -196,8 +203,17 @@ export class Discovery extends Emitter<DiscoveryEvents> {
     ...args: Parameters<EventEmitter.EventListener<DiscoveryEvents, Name>>
   ): boolean {
     const hasListener = super.emit(name, ...args);
-    if (!hasListener && name !== 'found') this.#stderr.print(name, args[0] as RaftError | RaftWarning);
+    if (!hasListener && name !== 'found') this.#print(name, args[0] as RaftError | RaftWarning);
     return hasListener;
+  }
+
+  #print(event: 'error' | 'warning', problem: RaftError | RaftWarning): void {
+    if (problem.code === 'UNREACHABLE') {
+      const [last, now] = [this.#printedFailure, systemClock.now()];
+      if (last !== null && (problem.message === last.message || now < last.at + REPRINT_AFTER_MS)) return;
+      this.#printedFailure = { message: problem.message, at: now };
+    }
+    this.#stderr.print(event, problem);
   }
 }
 

@@ -11,12 +11,15 @@ export class ReplicaLink {
   readonly mayLead: () => boolean;
   /** Whether the previous leader asked this replica not to hand back. */
   readonly wasHandoverOneWay: () => boolean;
+  /** Called at the end of each shutdown, after the last scheduled run has ended. */
+  readonly onShutDown: () => void;
   /** Set by the node's constructor. */
   jobs!: JobRunner;
 
-  constructor({ label, mayLead, wasHandoverOneWay }: Omit<ReplicaLink, 'jobs'>) {
+  constructor({ label, mayLead, wasHandoverOneWay, onShutDown }: Omit<ReplicaLink, 'jobs'>) {
     this.label = label;
     this.mayLead = mayLead;
     this.wasHandoverOneWay = wasHandoverOneWay;
+    this.onShutDown = onShutDown;
   }
 }

@@ -45,9 +45,10 @@ function withoutMessage(thrown: object): string {
   return detail === '' ? summary : `${summary}: ${detail}`;
 }
 
+/** Keeps only a `message` or `error` field. The rest can echo the request, including its keys and personal data. */
 function describeBody(body: unknown): string {
-  const detail: unknown = Object(body).message ?? Object(body).error ?? body;
-  const text = typeof detail === 'string' ? detail.trim() : '';
+  const { message, error } = Object(body) as Record<string, unknown>;
+  const text = [message, error].find((field) => typeof field === 'string')?.trim() ?? '';
   if (text.length <= MAX_BODY_CHARACTERS) return text;
   // The last word goes too, because the credentials in half a URL could not be masked.
   return text.slice(0, MAX_BODY_CHARACTERS).replace(/[^\s"<>]*$/, '...');

@@ -1,4 +1,5 @@
 import type { Clock } from '../clock.js';
+import { RateLimiter, type Source } from './rate-limiter.js';
 
 /** The structured fields of a log entry. */
 export interface LogFields {
@@ -50,20 +51,14 @@ export interface MessageLogger {
 // biome-ignore lint/suspicious/noExplicitAny: only `any` adds no signature to a union and is still callable
 export type LoggerOption = Logger | { log(message: string): unknown; warn: any; error: any };
 
-const WINDOW_MS = 10_000;
-const ENTRIES_PER_WINDOW = 10;
-const MIN_WINDOWS = 1_000;
-
 /** Writes to the user's logger, which may throw or reject. */
 export class LogWriter {
   readonly #logger: Logger;
-  readonly #clock: Pick<Clock, 'now'>;
-  readonly #windows = new Map<string, { readonly endsAt: number; entries: number }>();
-  #maxWindows = MIN_WINDOWS;
+  readonly #limiter: RateLimiter;
 
   constructor(logger: Logger, clock: Pick<Clock, 'now'>) {
     this.#logger = logger;
-    this.#clock = clock;
+    this.#limiter = new RateLimiter(clock);
   }
 
   write(level: keyof Logger, fields: LogFields, message: string, onFailure: () => void = () => {}): void {
@@ -74,31 +69,16 @@ export class LogWriter {
     }
   }
 
-  /**
-   * Like `write`, with a rate limit for each event, code and schedule, so that a burst of one kind of entry
-   * cannot suppress other kinds.
-   */
-  writeLimited(level: keyof Logger, fields: LogFields, message: string, onFailure?: () => void): void {
-    const kind = `${fields.event} ${fields.code} ${fields.schedule}`;
-    const now = this.#clock.now();
-    const window = this.#windows.get(kind);
-    if (window === undefined || now >= window.endsAt) {
-      this.#forgetEnded(now);
-      this.#windows.set(kind, { endsAt: now + WINDOW_MS, entries: 1 });
-      const suppressed = (window?.entries ?? 0) - ENTRIES_PER_WINDOW;
-      this.write(level, suppressed > 0 ? { ...fields, suppressed } : fields, message, onFailure);
-      return;
-    }
-    window.entries++;
-    if (window.entries > ENTRIES_PER_WINDOW) return;
-    const notice = ` (suppressing similar entries for ${Math.ceil((window.endsAt - now) / 1_000)} s)`;
-    this.write(level, fields, window.entries === ENTRIES_PER_WINDOW ? message + notice : message, onFailure);
-  }
-
-  /** Bounds the memory of an application that keeps creating schedules with new names. */
-  #forgetEnded(now: number): void {
-    if (this.#windows.size < this.#maxWindows) return;
-    for (const [kind, { endsAt }] of this.#windows) if (now >= endsAt) this.#windows.delete(kind);
-    this.#maxWindows = Math.max(MIN_WINDOWS, 2 * this.#windows.size);
+  /** Like `write`, with a rate limit for each event, code and schedule. */
+  writeLimited(
+    level: keyof Logger,
+    fields: LogFields,
+    message: string,
+    { source = {}, onFailure }: { readonly source?: Source; readonly onFailure?: () => void } = {},
+  ): void {
+    const verdict = this.#limiter.admit(`${fields.event} ${fields.code} ${fields.schedule}`, source);
+    if (verdict.isDropped) return;
+    const { suppressed, notice } = verdict;
+    this.write(level, suppressed > 0 ? { ...fields, suppressed } : fields, message + notice, onFailure);
   }
 }

@@ -2,20 +2,18 @@ import type { RaftError } from '../../core/errors.js';
 import type { LeaderLostEvent, MakeLeaderEvent } from '../../core/events.js';
 import { createDebug } from '../../workarounds/esbuild/debug.js';
 import type { Clock } from '../clock.js';
-import { errorField } from '../errors.js';
-import type { RaftWarning } from '../health/warnings.js';
 import { HiddenGetter } from '../hidden-getter.js';
-import { maskUrls } from '../short-error.js';
 import { type AttemptFields, type LogFields, type Logger, LogWriter } from './logger.js';
 import { LOSS_REASONS } from './loss-reason.js';
 import { printable } from './printable.js';
+import { messageOf, type Problem, sourceOf, stackOf } from './problem.js';
 import { StderrFallback } from './stderr-fallback.js';
 
 const debug = createDebug('raftbeat:node');
 
 export interface ReporterOptions {
   readonly ip: string;
-  readonly clock: Pick<Clock, 'now'>;
+  readonly clock: Pick<Clock, 'now' | 'setTimer'>;
   readonly logger?: Logger | undefined;
 }
 
@@ -41,7 +39,7 @@ export class Reporter {
     this.#isInner = isInner;
     this.#ip = ip;
     this.#log = logger === undefined ? null : new LogWriter(logger, clock);
-    this.#stderr = new StderrFallback(ip);
+    this.#stderr = new StderrFallback(ip, clock);
   }
 
   /**
@@ -80,14 +78,19 @@ export class Reporter {
   /** @param group the name of the group that emitted the event, on a host */
   report(event: string, payload: unknown, hasListener: boolean, group?: string): void {
     if (event === 'warning' || event === 'error')
-      this.#reportProblem(event, payload as RaftWarning | RaftError, hasListener, group);
+      this.#reportProblem(event, payload as Problem, hasListener, group);
     else if (event === 'makeLeader' || event === 'leaderLost')
       this.#logLeaderChange(event, payload as MakeLeaderEvent | LeaderLostEvent, group);
   }
 
+  /** Call this at the end of a shutdown. It prints how many entries the rate limit has kept from stderr. */
+  flush(): void {
+    this.#stderr.flush();
+  }
+
   #reportProblem(
     event: 'warning' | 'error',
-    problem: RaftWarning | RaftError,
+    problem: Problem,
     hasListener: boolean,
     group: string | undefined,
   ): void {
@@ -96,15 +99,21 @@ export class Reporter {
     const fallBack = (): void => {
       if (!hasListener) this.#stderr.print(event, problem, group);
     };
+    if (this.#log === null) {
+      fallBack();
+      return;
+    }
+    const stack = stackOf(problem);
     const fields = {
       ...this.#fields(event, group),
       code,
       ...ATTEMPT_FIELDS.of(problem),
-      ...stackOf(problem),
+      ...(stack !== undefined && { stack }),
     };
-    if (this.#log === null) fallBack();
-    else
-      this.#log.writeLimited(event === 'error' ? 'error' : 'warn', fields, `raftbeat: ${message}`, fallBack);
+    this.#log.writeLimited(event === 'error' ? 'error' : 'warn', fields, `raftbeat: ${messageOf(problem)}`, {
+      source: sourceOf(problem, group),
+      onFailure: fallBack,
+    });
   }
 
   #logLeaderChange(
@@ -130,13 +139,4 @@ export class Reporter {
   #fields(event: LogFields['event'], group: string | undefined): LogFields {
     return { node: this.#ip, event, ...(group === undefined ? {} : { group }) };
   }
-}
-
-/**
- * Returns the stack trace of the problem's cause. The cause itself is never logged, because database and
- * broker clients attach credentials to their error objects.
- */
-function stackOf(problem: RaftWarning | RaftError): Pick<LogFields, 'stack'> {
-  const stack = errorField((problem as RaftError).cause, 'stack');
-  return stack === undefined ? {} : { stack: maskUrls(stack) };
 }

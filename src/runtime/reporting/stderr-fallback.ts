@@ -1,7 +1,9 @@
-import type { RaftError, RaftErrorCode } from '../../core/errors.js';
-import { jobSubjectIn } from '../../wire/phrases.js';
+import type { RaftErrorCode } from '../../core/errors.js';
+import type { Clock } from '../clock.js';
 import type { RaftWarning } from '../health/warnings.js';
 import { printable } from './printable.js';
+import { framesOf, identityOf, messageOf, type Problem, sourceOf } from './problem.js';
+import { RateLimiter } from './rate-limiter.js';
 
 /** Advice for errors that need an operator. */
 const ADVICE: Readonly<Partial<Record<string, string>>> = {
@@ -21,57 +23,89 @@ const NOT_PRINTED: ReadonlySet<string> = new Set<RaftWarning['code']>([
   'NACOS_RULES',
 ]);
 
-// Each code has its own limits, and so has each job. With one overall limit, a job whose errors contain ids
-// could suppress the message about another job, or about a failed store.
-const MAX_JOBS_PER_CODE = 100;
-const MAX_CAUSES_PER_JOB = 100;
+/** The codes that every retry, heartbeat or request emits again for as long as one condition lasts. */
+const STANDING: ReadonlySet<string> = new Set<Problem['code']>([
+  'AUTHORIZE_FAILED',
+  'CONFLICTING_LEADER',
+  'DUPLICATE_PEER',
+  'SCHEDULE_STATE_FAILED',
+]);
 
-/** The codes whose cause is in one group's own code. Other problems usually affect all groups alike. */
-const JOB_CODES: ReadonlySet<string> = new Set<RaftErrorCode>(['JOB_FAILED', 'LISTENER_FAILED']);
+/** A standing condition is printed once in each period of this length. */
+const STANDING_PERIOD_MS = 60_000;
 
-const ISO_TIME = /\d{4}-\d\d-\d\dT[\d:.]+/g;
-
-/** Captures a quoted name or a word such as `tenant-1`, or else matches a number. */
-const NAME_OR_NUMBER = /("[^"]*"|\p{L}[\p{L}\d_-]*)|\d+/gu;
-
-/** Removes the terms, times and counts that differ between messages with the same cause. Names stay whole. */
-function causeOf(message: string): string {
-  return message.replace(ISO_TIME, '').replace(NAME_OR_NUMBER, '$1');
-}
-
-/** Prints errors and warnings that have no listener. Each cause is printed only one time. */
+/** Prints the errors and warnings that reach neither a logger nor a listener, under a logger's rate limit. */
 export class StderrFallback {
   readonly #ip: string;
-  /** The printed causes, by code and then by job. */
-  readonly #printed = new Map<string, Map<string, Set<string>>>();
+  readonly #clock: Pick<Clock, 'now' | 'setTimer'>;
+  readonly #limiter: RateLimiter;
+  /** By code, the dropped entries that have not been reported yet, and the timer that will report them. */
+  readonly #dropped = new Map<string, { count: number; readonly cancelTimer: () => void }>();
+  /** The standing conditions that were printed in this period. The rate limit bounds their number. */
+  #standing = { endsAt: -Infinity, printed: new Set<string>() };
 
-  constructor(ip: string) {
+  constructor(ip: string, clock: Pick<Clock, 'now' | 'setTimer'>) {
     this.#ip = ip;
+    this.#clock = clock;
+    this.#limiter = new RateLimiter(clock);
   }
 
   /**
    * @param event the event that has no listener
    * @param group the name of the group that emitted the event, on a host
    */
-  print(event: 'error' | 'warning', { code, message }: RaftError | RaftWarning, group?: string): void {
+  print(event: 'error' | 'warning', problem: Problem, group?: string): void {
+    const { code } = problem;
     if (event === 'warning' && NOT_PRINTED.has(code)) return;
+    const condition = STANDING.has(code) ? identityOf(problem, group) : null;
+    if (condition !== null && this.#printedConditions().has(condition)) return;
+    // Unlike a logger's, this limit also covers all schedules together, because nothing filters stderr.
+    const verdict = this.#limiter.admit(`${event} ${code}`, sourceOf(problem, group));
+    if (verdict.isDropped) {
+      this.#countDropped(code, verdict.leftMs);
+      return;
+    }
+    if (condition !== null) this.#printedConditions().add(condition);
     const where = group === undefined ? '' : `in group ${JSON.stringify(group)}, `;
-    const job = (JOB_CODES.has(code) ? where : '') + (jobSubjectIn(message) ?? '');
-    if (!this.#admit(code, job, causeOf(message))) return;
-    const advice = ADVICE[code];
-    const text = advice === undefined ? message : `${message}. What to do: ${advice}`;
-    const entry = `raftbeat ${this.#ip}: ${code}: ${where}${text} (listen for '${event}' to handle it)`;
-    // biome-ignore lint/suspicious/noConsole: there is no logger or listener to report to
-    console.error(printable(entry));
+    const advice = ADVICE[code] === undefined ? '' : `. What to do: ${ADVICE[code]}`;
+    const text = `${where}${messageOf(problem)}${advice} (listen for '${event}' to handle it)${verdict.notice}`;
+    this.#write(code, text, framesOf(problem));
   }
 
-  /** Records a cause, unless it is known or a limit has been reached. `job` is empty if it concerns no job. */
-  #admit(code: string, job: string, cause: string): boolean {
-    const jobs = this.#printed.get(code) ?? new Map<string, Set<string>>();
-    const causes = jobs.get(job) ?? new Set();
-    if (causes.has(cause) || causes.size >= MAX_CAUSES_PER_JOB) return false;
-    if (causes.size === 0 && jobs.size >= MAX_JOBS_PER_CODE) return false;
-    this.#printed.set(code, jobs.set(job, causes.add(cause)));
-    return true;
+  /** Reports the dropped entries now. Call it at shutdown, so that no timer keeps the process alive. */
+  flush(): void {
+    for (const code of this.#dropped.keys()) this.#reportDropped(code);
+  }
+
+  #printedConditions(): Set<string> {
+    const now = this.#clock.now();
+    if (now >= this.#standing.endsAt)
+      this.#standing = { endsAt: now + STANDING_PERIOD_MS, printed: new Set() };
+    return this.#standing.printed;
+  }
+
+  /** The count cannot wait for the next entry, because groups that fail together may never fail again. */
+  #countDropped(code: string, leftMs: number): void {
+    const dropped = this.#dropped.get(code) ?? {
+      count: 0,
+      cancelTimer: this.#clock.setTimer(() => this.#reportDropped(code), leftMs),
+    };
+    dropped.count++;
+    this.#dropped.set(code, dropped);
+  }
+
+  #reportDropped(code: string): void {
+    const dropped = this.#dropped.get(code);
+    if (dropped === undefined) return;
+    this.#dropped.delete(code);
+    dropped.cancelTimer();
+    this.#write(code, `the rate limit dropped ${dropped.count} ${dropped.count === 1 ? 'entry' : 'entries'}`);
+  }
+
+  #write(code: string, text: string, frames: readonly string[] = []): void {
+    // Shorten the two parts separately, so that a deep stack cannot displace the end of the message.
+    const entry = printable(`raftbeat ${this.#ip}: ${code}: ${text}`) + printable(['', ...frames].join('\n'));
+    // biome-ignore lint/suspicious/noConsole: there is no logger or listener to report to
+    console.error(entry);
   }
 }

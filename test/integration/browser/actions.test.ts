@@ -158,10 +158,10 @@ test('a user who may only view gets no buttons', async () => {
   expect(await page.innerText('#limits')).toBe('You may view the schedules, but not change them.');
 });
 
-test('a run at startup is not called manual, and a thrown response shows its body', async () => {
+test('a run at startup is not called manual, and a thrown response shows its message', async () => {
   const service = await start();
   service.add({ firstRun: 'at-startup', maxAttempts: 1 }, () =>
-    Promise.reject({ status: 500, body: 'the ledger is locked' }),
+    Promise.reject({ status: 500, body: { message: 'the ledger is locked' } }),
   );
   await service.runTo(9);
   const { page } = await open(service);

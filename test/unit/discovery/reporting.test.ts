@@ -26,6 +26,38 @@ test('when lookups keep failing, Discovery prints the error and its cause only o
   expect(printed).toEqual([expect.stringMatching(/UNREACHABLE.*ECONNREFUSED/)]);
 });
 
+test('a lookup that fails again after a success is printed again, with its frames', async () => {
+  discover(vi.fn(failing).mockImplementationOnce(failing).mockResolvedValueOnce(['a']));
+  await vi.advanceTimersByTimeAsync(600_000);
+  expect(printed).toEqual(Array(2).fill(expect.stringMatching(/UNREACHABLE.*\n {4}at .*reporting\.test/)));
+});
+
+test('while lookups keep failing, a changed error is printed at most once a minute', async () => {
+  let request = 0;
+  discover(() => Promise.reject(new Error(`request ${request++} failed`)));
+  await vi.advanceTimersByTimeAsync(125_000);
+  expect(printed.map((entry) => /request (\d+)/.exec(entry)?.[1])).toEqual(['0', '12', '24']);
+});
+
+test("a lookup's error is printed without the credentials of its URL", async () => {
+  discover(() => Promise.reject(new Error('GET https://app:hunter2@consul/v1?token=hunter2 failed')));
+  await vi.advanceTimersByTimeAsync(0);
+  expect(printed).toEqual([expect.stringContaining('GET https://***@consul/v1?*** failed')]);
+  expect(printed.join()).not.toContain('hunter2');
+});
+
+test('closing reports the dropped errors of a `found` listener, and leaves no timer', async () => {
+  let lookups = 0;
+  const discovery = discover(async () => [`peer-${lookups++}`], 10);
+  discovery.on('found', () => Promise.reject(new Error('broken')));
+  await vi.advanceTimersByTimeAsync(145);
+  discovery.close();
+  expect(printed.slice(10)).toEqual([
+    'raftbeat discovery: LISTENER_FAILED: the rate limit dropped 5 entries',
+  ]);
+  expect(vi.getTimerCount()).toBe(0);
+});
+
 test('if Discovery is closed or has an `error` listener, lookup failures are not printed', async () => {
   const listener = vi.fn();
   discover(failing).on('error', listener);

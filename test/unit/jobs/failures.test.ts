@@ -227,7 +227,7 @@ describe('after a fatal error has stopped a node', () => {
   });
 });
 
-test('without an `error` listener, a node prints errors to the console and suppresses repeats', async () => {
+test('without an `error` listener, a node prints errors to the console', async () => {
   const printed: string[] = [];
   const { error } = console;
   console.error = (text: string) => void printed.push(text);
@@ -243,7 +243,7 @@ test('without an `error` listener, a node prints errors to the console and suppr
   } finally {
     console.error = error;
   }
-  expect(printed).toHaveLength(2);
+  expect(printed).toHaveLength(3);
   expect(printed[0]).toMatch(/^raftbeat a:1: STORE_FAILED: the store could not save term 7\. What to do: /);
 });
 

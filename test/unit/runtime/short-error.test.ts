@@ -6,23 +6,33 @@ test.each([
   [{ status: 502, error: 'quota exceeded', token: 'secret' }, '502 quota exceeded'],
   [new Response('', { status: 404, statusText: 'Not Found' }), '404 Not Found'],
   [{ error: { message: 'card declined', token: 'secret' } }, 'card declined'],
-  [{ status: 500, body: 'the ledger is locked\n' }, '500: the ledger is locked'],
+  [{ status: 500, body: { message: 'the ledger is locked\n' } }, '500: the ledger is locked'],
+  [{ status: 422, body: '{"received":{"api_key":"secret"}}' }, '422'],
+  [{ status: 422, body: Buffer.from('secret') }, '422'],
+  [{ status: 400, body: { message: ['secret'], error: 'Bad Request' } }, '400: Bad Request'],
   [{ status: 500, body: { error: 'quota exceeded' } }, '500: quota exceeded'],
   [{ statusCode: 429, body: { message: 'slow down', token: 'secret' } }, '429: slow down'],
-  [{ status: 502, body: 'cannot reach redis://:secret@cache' }, '502: cannot reach redis://***@cache'],
+  [
+    { status: 502, body: { error: 'cannot reach redis://:secret@cache' } },
+    '502: cannot reach redis://***@cache',
+  ],
   [{ statusCode: 429, body: { token: 'secret' } }, '429'],
-  [{ status: 200, body: 'secret' }, '200'],
+  [{ status: 200, body: { message: 'secret' } }, '200'],
   [{ body: 'secret' }, 'an object with the field body'],
   [{ error: { token: 'secret' } }, 'an object with the field error'],
 ])('the thrown object %o is stored as %j', (thrown, stored) => {
   expect(shortError(thrown)).toBe(stored);
 });
 
-test('a long body is cut for the log too, and never within the credentials of a URL', () => {
+test("a body's long message is cut for the log too, and never within the credentials of a URL", () => {
   const start = 'word '.repeat(96);
-  expect(reasonOf({ status: 502, body: `${start}redis://app:a-long-secret@cache` })).toBe(`502: ${start}...`);
-  expect(reasonOf({ status: 400, body: 'word '.repeat(900) })).toBe(`400: ${'word '.repeat(100)}...`);
-  expect(reasonOf({ status: 502, body: 'x'.repeat(500) })).toBe(`502: ${'x'.repeat(500)}`);
+  expect(reasonOf({ status: 502, body: { message: `${start}redis://app:a-long-secret@cache` } })).toBe(
+    `502: ${start}...`,
+  );
+  expect(reasonOf({ status: 400, body: { message: 'word '.repeat(900) } })).toBe(
+    `400: ${'word '.repeat(100)}...`,
+  );
+  expect(reasonOf({ status: 502, body: { message: 'x'.repeat(500) } })).toBe(`502: ${'x'.repeat(500)}`);
 });
 
 test.each([

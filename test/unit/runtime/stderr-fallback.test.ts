@@ -19,53 +19,6 @@ function captureStderr(): string[] {
 }
 
 test.each([
-  ['schedule "tenant-1" failed', 'schedule "tenant-2" failed', 2],
-  ['schedule "1" failed', 'schedule "2" failed', 2],
-  ['no database for tenant-1', 'no database for tenant-2', 2],
-  ['attempt 1 of 3 failed after 12ms', 'attempt 2 of 3 failed after 7ms', 1],
-  ['"a" lost 2027-01-10T03:00:00.000Z: "b"', '"a" lost 2027-01-11T04:00:00.000Z: "b"', 1],
-])('%s and %s have %i cause(s)', (first, second, count) => {
-  const lines = captureStderr();
-  const raft = new RaftNode({ ip: 'a' });
-  for (const message of [first, second]) raft.emit('error', new RaftError('JOB_FAILED', message));
-  expect(lines).toHaveLength(count);
-});
-
-test.each([
-  ['schedule "orders"', 'schedule "backup"'],
-  ['schedule "a \\"b\\" c"', 'schedule "a \\"b\\" d"'],
-  ['the whileLeader job "orders"', 'the whileLeader job "backup"'],
-  ['the whileLeader job', 'the whileLeader job "backup"'],
-])('errors with ids from %s do not silence %s', (noisy, quiet) => {
-  const lines = captureStderr();
-  const raft = new RaftNode({ ip: 'a' });
-  const fail = (job: string, reason: string) =>
-    raft.emit('error', new RaftError('JOB_FAILED', `${job} failed: ${reason}`));
-  for (let id = 0; id < 150; id++) fail(noisy, `"order-${id}" has no address`);
-  fail(quiet, 'the disk is full');
-  expect(lines.slice(99)).toEqual([
-    expect.stringContaining('order-99'),
-    expect.stringContaining('disk is full'),
-  ]);
-});
-
-test('at most 100 jobs are printed for one code, and those can still report another cause', () => {
-  const lines = captureStderr();
-  const raft = new RaftNode({ ip: 'a' });
-  for (let id = 0; id < 150; id++) raft.emit('error', new RaftError('JOB_FAILED', `schedule "${id}" failed`));
-  raft.emit('error', new RaftError('JOB_FAILED', 'schedule "0" timed out'));
-  expect(lines.slice(99)).toEqual([expect.stringContaining('"99"'), expect.stringContaining('timed out')]);
-});
-
-test('the same job failure is printed once for each group', () => {
-  const lines = captureStderr();
-  const host = new RaftHost({ ip: 'a' });
-  for (const name of ['tenant-1', 'tenant-2', 'tenant-1'])
-    host.group(name).emit('error', new RaftError('JOB_FAILED', 'the job failed'));
-  expect(lines).toEqual([expect.stringContaining('"tenant-1"'), expect.stringContaining('"tenant-2"')]);
-});
-
-test.each([
   ['node', () => new RaftNode({ ip: 'a' })],
   ['replica', () => new Replica({ record: new MemoryRecord() })],
 ])('with publishDiagnostics, a %s prints errors while they reach no subscriber or listener', (_, create) => {
@@ -164,4 +117,59 @@ test("a listener's error is printed without its color codes", () => {
   });
   raft.emit('warning', { code: 'NO_LEADER', message: 'no quorum' });
   expect(lines).toEqual([expect.stringContaining('listener failed: Error: Invalid query (')]);
+});
+
+/** Returns the lines that follow the message in the entry for a job that threw `cause`. */
+function framesPrintedFor(cause: unknown): readonly string[] {
+  const lines = captureStderr();
+  new RaftNode({ ip: 'a' }).emit('error', new RaftError('JOB_FAILED', 'it failed', { cause }));
+  expect(lines).toHaveLength(1);
+  return lines.join().split('\n').slice(1);
+}
+
+test.each<[string, unknown, readonly string[]]>([
+  ['a thrown string', 'at send (a.js:1:2)', []],
+  ['an object without a stack', { status: 422, body: 'hunter2' }, []],
+  [
+    'an error with credentials',
+    { password: 'hunter2', stack: 'Error\r\n    at send (C:\\a.js:1:2)\r\n    at Array.map (<anonymous>)' },
+    ['send (C:\\a.js:1:2)', 'Array.map (<anonymous>)'],
+  ],
+  [
+    'a message that quotes frames',
+    { message: 'exit 1\n  at child.js:1:2', stack: 'Error: exit 1\n  at child.js:1:2\n    at a.js:3:4' },
+    ['a.js:3:4'],
+  ],
+  [
+    'a message that was redacted',
+    { message: 'denied', stack: 'Error: key\n  at hunter2\n    at a.js:3:4\nSQL: hunter2\n    at b.js:5:6' },
+    ['a.js:3:4', 'b.js:5:6'],
+  ],
+  [
+    'a frame with a URL',
+    { stack: 'Error\n    at https:\x1b[1m//app:hunter2@cdn/a.js?key=hunter2:1:2' },
+    ['https://***@cdn/a.js?***'],
+  ],
+  ['a frame with an escape', { stack: 'Error\n    at \x1b[2J\u202ex (a.js:1:2)' }, [' [2J x (a.js:1:2)']],
+])('of %s, only clean frames are printed', (_, cause, frames) => {
+  expect(framesPrintedFor(cause)).toEqual(frames.map((frame) => `    at ${frame}`));
+});
+
+test('a deep stack is shortened, and does not displace the message', () => {
+  const frames = framesPrintedFor({ stack: `Error${'\n    at recurse (a.js:1:2)'.repeat(10_000)}` });
+  expect(frames.length).toBeLessThan(400);
+  expect(frames.at(-1)).toBe('    at recurse (a.js:1:2)');
+});
+
+test("the URLs in a listener's error are masked on stderr and in the log", () => {
+  const [lines, error] = [captureStderr(), vi.fn()];
+  for (const logger of [undefined, { info: ignore, warn: ignore, error }])
+    new RaftNode({ ip: 'a', logger })
+      .on('warning', () => {
+        throw new Error('cannot reach redis://:hunter2@cache');
+      })
+      .emit('warning', { code: 'NO_LEADER', message: 'no quorum' });
+  expect(lines).toEqual([expect.stringContaining('redis://***@cache')]);
+  expect(error.mock.lastCall?.[1]).toContain('redis://***@cache');
+  expect(JSON.stringify([lines, error.mock.calls])).not.toContain('hunter2');
 });
