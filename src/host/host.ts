@@ -465,7 +465,9 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     for (const group of this.#groups.values()) group.stopped(error);
     for (const [group, departure] of this.#departures) this.#completeDeparture(group, departure);
     this.#isStopping = false;
-    await this.#close().finally(() => this.#groupHost.schedules.leasedRuns.drain());
+    await this.#close()
+      .finally(() => this.#groupHost.schedules.leasedRuns.drain())
+      .finally(() => this.#reporter.flush());
   }
 
   #end(driver: HostDriver, failure: RaftError | null = null): void {

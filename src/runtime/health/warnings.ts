@@ -55,7 +55,7 @@ export interface RaftWarning {
    *   Or the replica uses `inMemory()`, so every process runs every job.
    * - `RECORD_ROLLED_BACK`: the shared record of a `Replica` was deleted, or went back to an earlier term.
    * - `RECORD_UNAVAILABLE`: a `Replica` cannot read or write its shared record, or a scheduled run cannot
-   *   renew its run lease (`runLeaseMs`). The message includes the database's error.
+   *   renew its run lease (`runLeaseMs`) or store its result. The message includes the cause.
    * - `SCHEDULE_ABANDONED`: a schedule has stopped waiting for a call that outlasted `timeoutMs`, or such a call
    *   has ended since. See `maxAbandoned`.
    * - `SCHEDULE_AMBIGUOUS`: a cron expression has both a day of the month and a weekday, and runs when either

@@ -44,7 +44,10 @@ test('the alarm clears once both of two lost runs have been run again', async ()
     await live.advance(3_000);
     await until(page, '.details', new RegExp(`(completed later.*){${2 - left}}`));
   }
-  expect(await texts(page, '#verdict, .status, .trouble')).toEqual(['No problems reported', 'succeeded']);
+  expect(await texts(page, '#verdict, .status, .trouble')).toEqual([
+    'No problems seen by this instance',
+    'succeeded',
+  ]);
 });
 
 test('a run whose job returns on its signal is shown as canceled', async () => {
@@ -64,7 +67,8 @@ test('an attempt stays failed if its retry is canceled', async () => {
   const { page } = await open(service);
   await act(page, 'Stop run');
   await until(page, '.outcome', 'retry canceled');
-  expect(await texts(page, '.status, .outcome .badge')).toEqual(['failed', 'failed']);
+  expect(await texts(page, '.outcome .badge')).toEqual(['failed']);
+  expect(await texts(page, '.status .badge')).toEqual(['failed', 'retry canceled']);
 });
 
 test('a paused schedule is counted and found as paused, even if it has failed', async () => {

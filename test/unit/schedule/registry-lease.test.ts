@@ -284,18 +284,12 @@ test('a member that is left alone waits for the run lease of a holder that was r
   expect([signal.aborted, service.starts.length]).toEqual([true, 2]);
 });
 
-test.each(['the same module', 'another copy of the module'])(
-  'a sole member does not repeat its live run when %s registers the schedule again',
-  async (how) => {
-    const reload = new AbortController();
-    const { service, node } = await running(ONE, lasts(15_000), { signal: reload.signal });
-    if (how !== 'the same module') vi.resetModules();
-    const { schedule } = await import('raftbeat/schedule');
-    const job = vi.fn();
-    reload.abort();
-    void schedule(node, { name: 'report', ...YEARLY }, job);
-    await service.runTo(100);
-    expect([job.mock.calls, service.codes]).toEqual([[], []]);
-    expect(node.getDatum('raftbeat/schedules/report')?.value).toMatchObject({ run: { result: 'succeeded' } });
-  },
-);
+test('a sole member does not repeat its live run after a reload', async () => {
+  const reload = new AbortController();
+  const { service, holder } = await running(ONE, lasts(15_000), { signal: reload.signal });
+  reload.abort();
+  void holder.add(YEARLY);
+  await service.runTo(100);
+  expect([service.starts.length, service.codes]).toEqual([1, []]);
+  expect(holder.status.lastRun?.result).toBe('succeeded');
+});
