@@ -3,14 +3,12 @@
  * addresses, so a machine can move or be replaced without restarting the others. Set `REGISTRY=true` to
  * enable the replicated key-value store.
  */
-import { isAbsolute } from 'node:path';
 import { byFile, Discovery } from 'raftbeat/discovery';
 import { fromEnv } from 'raftbeat/env';
 import { FileStore } from 'raftbeat/file';
 
 const { PEERS = 'peers.json', STORE = '', HOST = '::', REGISTRY } = process.env;
-// A relative path would start an empty store whenever the working directory changes.
-if (!isAbsolute(STORE)) throw new Error('STORE must be an absolute path, such as /var/lib/billing/raft');
+if (STORE === '') throw new Error('STORE must be an absolute path, such as /var/lib/billing/raft');
 
 const { address } = new Discovery({ find: byFile(PEERS), refreshMs: 1_000 });
 const raft = fromEnv({

@@ -18,6 +18,7 @@ import { tryParseJson } from '../wire/parse-json.js';
 import { isReplayRejection } from '../wire/phrases.js';
 import { readView, type View } from '../wire/state-view.js';
 import type { Address } from './address.js';
+import { usageError } from './command.js';
 import { type ClientOptions, findSecret } from './options.js';
 
 /**
@@ -42,10 +43,9 @@ export async function fetchView(address: Address, clientOptions: ClientOptions):
 }
 
 /**
- * Returns the undecoded `state` reply of a node or host. It looks for the secret only if the node asks for it, as on a
- * shared server, so a health check of a node's own port works even if its user may not read the secret file.
+ * Returns the undecoded `state` reply of a node or host. It looks for the secret only if the node asks for it.
  *
- * @throws RaftError if the request fails
+ * @throws RaftError if the request fails, or a usage error if the node has a secret and the command has none
  */
 export async function fetchState(address: Address, clientOptions: ClientOptions): Promise<unknown> {
   const client = new RawHttpClient(httpOptions(address, clientOptions));
@@ -73,13 +73,12 @@ function refusalIn({ message, status, body }: HttpIncoming): string | null {
   return String(Object(tryParseJson(body.toString())).message).slice(0, 200);
 }
 
-/** @throws RaftError `UNAUTHORIZED` without a secret */
+/** @throws RaftError `BAD_OPTION` without a secret */
 function signRead(path: string, { secret, secretFile }: ClientOptions): string {
   const secrets = secret ?? findSecret(secretFile);
   if (secrets !== undefined) return new HttpAuth(secrets, AUTH_WINDOW_MS).sign(signableRead(path)).header;
-  throw new RaftError(
-    'UNAUTHORIZED',
-    "the node shares its application's server, so it shows its state only with the cluster's secret; set RAFTBEAT_SECRET or pass --secret-file",
+  throw usageError(
+    "the node shows its state only with the cluster's secret; set RAFTBEAT_SECRET or pass --secret-file",
   );
 }
 

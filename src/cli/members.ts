@@ -7,7 +7,7 @@ import { unelectableWarning } from '../node/registry/registry-warnings.js';
 import { decodeVotingStatus } from '../wire/voting-status.js';
 import { type Address, readAddress } from './address.js';
 import { fetchState, fetchView, sendAdminCommand } from './client.js';
-import { type Command, usageError } from './command.js';
+import { type Command, isUsageError, usageError } from './command.js';
 import {
   CLIENT_FLAGS,
   CLIENT_HELP,
@@ -45,7 +45,7 @@ export const members: Command = {
   details: `URL is the address of any member, as for \`raftbeat state\`.
 ${SECRET_HELP}
 
-  --list            list the members with their roles and priorities; needs neither a secret nor a registry
+  --list            list the members with their roles and priorities; needs no registry
   --add ID          add a running node as an observer, which replicates the data but does not vote
   --priority N      with --add, the node's election priority; 0 never leads (default: 1)
   --promote ID      make an observer a voter once it has caught up
@@ -98,9 +98,9 @@ async function change(
   command: MembersRequest & { readonly type: 'members' },
 ): Promise<void> {
   const end = performance.now() + clientOptions.timeoutMs;
-  const always = (): boolean => true;
-  // Retry this read after any error, because the node may still be starting and a read changes nothing.
-  const { ip } = await retryUntil(end, always, () => fetchView(address, clientOptions));
+  const mayPass = (error: unknown): boolean => !isUsageError(error);
+  // Retry this read after any other error, because the node may still be starting and a read changes nothing.
+  const { ip } = await retryUntil(end, mayPass, () => fetchView(address, clientOptions));
   await retryUntil(end, isSafeToRetry, () => sendAdminCommand(address, clientOptions, ip, command));
 }
 

@@ -9,7 +9,7 @@ import type { View } from '../wire/state-view.js';
 import type { ReportedHealth } from '../wire/voting-status.js';
 import { type Address, readAddress, rejectCredentials } from './address.js';
 import { fetchState } from './client.js';
-import { type Command, usageError } from './command.js';
+import { type Command, isUsageError, usageError } from './command.js';
 import { describeTroubledJobs, troubledJobsOf } from './job-faults.js';
 import {
   CLIENT_FLAGS,
@@ -35,7 +35,7 @@ export const state: Command = {
   summary: 'Shows the leader, the state of each member, and how many more failures the cluster tolerates.',
   details: `URL is the address of any member, such as 127.0.0.1:7001; separate several with spaces or commas. Add the scheme for https,
 and the transport's path if it is not /raft. The other members are queried too if their ids are addresses; otherwise pass every URL.
-A node that shares its application's server answers only with the cluster's secret, if it has one.
+If the cluster has a secret, the command needs it.
 
   --voters          the deploy gate: succeed only when there is a leader and every voter can vote and has finished its startup
                     wait; on hosts of groups, ignores and prints the groups that a release adds or drops
@@ -44,7 +44,7 @@ A node that shares its application's server answers only with the cluster's secr
 ${SECRET_FILE_HELP}
 ${CLIENT_HELP}
 
-Exit codes: 0: all members respond and agree on one leader, or the flag's condition holds; 1: otherwise; 2: usage error.`,
+Exit codes: 0: all members respond and agree on one leader, or the flag's condition holds; 1: otherwise; 2: usage error, or no secret.`,
   run: async (args) => {
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
     const clientOptions = readClientOptions(values);
@@ -101,8 +101,13 @@ async function queryOthers(
   return Promise.all(others.map((ip) => query({ ...address, url: ip, endpoint: ip }, clientOptions)));
 }
 
-function query(address: Address, clientOptions: ClientOptions): Promise<Finding> {
-  return findingOf(address.url, fetchState(address, clientOptions));
+/** @throws a usage error, such as a missing secret, because a loop around the command would otherwise never end */
+async function query(address: Address, clientOptions: ClientOptions): Promise<Finding> {
+  const reply = fetchState(address, clientOptions);
+  await reply.catch((error: unknown) => {
+    if (isUsageError(error)) throw error;
+  });
+  return findingOf(address.url, reply);
 }
 
 function asJson(findings: readonly Finding[], agreement: Agreement): object {

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { RaftError } from '../core/errors.js';
@@ -6,11 +7,13 @@ import { isSameNodeId } from '../core/node-id.js';
 import { memberWithoutScheme, toEndpoint, withoutScheme } from '../env/address.js';
 import { idOf, parseMembers, SECRET_VARIABLES, secretVariables } from '../env/parse.js';
 import { RaftNode } from '../node/node.js';
+import { refuseOutsideDevelopment } from '../runtime/development.js';
 import { sanitize } from '../runtime/reporting/printable.js';
 import type { Receive, Transport } from '../runtime/transport.js';
 import { FileStore } from '../stores/file/file.js';
+import { type PathSetting, relativePathProblems } from '../stores/paths.js';
 import { HttpTransport } from '../transports/http/http.js';
-import { refuseUnauthenticated } from '../transports/shared/secret.js';
+import { withOptOut } from '../transports/shared/secret.js';
 import { type Command, usageError } from './command.js';
 import { readSecret, SECRET_FILE_HELP } from './options.js';
 
@@ -26,6 +29,14 @@ const OPTIONS = {
 const NO_SECRET =
   "the witness has no secret, so any client that reaches its port could act as a cluster member. Put the cluster's secret in RAFTBEAT_SECRET, or pass --secret-file";
 
+const STORE_NAME = 'raft';
+
+const DATA_FLAG: PathSetting = {
+  name: '--data',
+  example: '/var/lib/raftbeat-witness',
+  hasStore: (directory) => existsSync(join(directory, STORE_NAME)),
+};
+
 export const witness: Command = {
   usage: 'witness ID',
   summary: 'Runs a tiebreaker for a two-server cluster: a member that votes but never becomes leader.',
@@ -37,7 +48,7 @@ the cluster tolerate one failure. List it in the servers' members as { ip: ID, p
 The witness uses the HTTP transport and stores no registry data. A cluster with a registry needs a third server.
 
   --members ID,...  all members, including the witness
-  --data DIR        directory for its term and vote; must persist across restarts
+  --data DIR        absolute path of a directory for its term and vote; must persist across restarts and deploys
   --bind HOST       address to listen on; use 0.0.0.0 if ID has a host name (default: the host in ID)
   --preset NAME     timing preset, normally that of the servers: lan, wan or service (default: lan)
 ${SECRET_FILE_HELP}
@@ -59,7 +70,10 @@ Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
     if (preset !== 'lan' && preset !== 'wan' && preset !== 'service')
       throw usageError(`--preset must be lan, wan or service, got '${preset}'`);
     const secret = readSecret(values['secret-file']);
-    if (secret === undefined) refuseUnauthenticated(NO_SECRET, unauthenticated, '--unauthenticated');
+    refuseOutsideDevelopment(
+      ...(secret === undefined && !unauthenticated ? [withOptOut(NO_SECRET, '--unauthenticated')] : []),
+      ...relativePathProblems(data, DATA_FLAG),
+    );
     warnOfEmptySecrets(secret !== undefined);
     const http = new HttpTransport({
       unauthenticated,
@@ -71,7 +85,7 @@ Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
       ip,
       members: [{ ip, priority: 0 }, ...others],
       transport: withoutRegistry(http, () => registry.abort()),
-      store: new FileStore(join(data, 'raft')),
+      store: new FileStore(join(data, STORE_NAME)),
       preset,
       stopOnSignals: true,
     });

@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { checkOption, RaftError } from '../core/errors.js';
 import { checkIp, checkMember } from '../core/membership.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
+import { checkUnknownOptions, warnOfUnknownFields } from '../runtime/options/unknown-options.js';
 import { DnsSearch, isNoRecords } from './dns-search.js';
 
 /** A peer returned by a lookup. */
@@ -65,7 +65,9 @@ function newResolver(): DnsResolver {
  *
  * @throws RaftError `BAD_OPTION` unless `port` is an integer from 1 to 65535
  */
-export function byAddress(name: string, port: number, { resolver }: DnsOptions = {}): Find {
+export function byAddress(name: string, port: number, options: DnsOptions = {}): Find {
+  checkUnknownOptions('byAddress', options, ['resolver']);
+  const { resolver } = options;
   const isPort = Number.isInteger(port) && port > 0 && port < 65_536;
   checkOption('port', isPort, 'an integer from 1 to 65535', port);
   /**
@@ -110,7 +112,9 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
  *
  * `name` is also looked up in the search domains of `/etc/resolv.conf`. A trailing dot skips them.
  */
-export function bySrv(name: string, { resolver }: DnsOptions = {}): Find {
+export function bySrv(name: string, options: DnsOptions = {}): Find {
+  checkUnknownOptions('bySrv', options, ['resolver']);
+  const { resolver } = options;
   const search = new DnsSearch(name);
   return () =>
     search.run(async (full) => {
@@ -151,8 +155,7 @@ export function checkFound(found: string | FoundPeer): FoundPeer {
   const { address, ...member } =
     typeof found === 'object' && found !== null ? found : { ip: found, address: found };
   const { ip, observer } = checkMember('peer', member);
-  const { ip: _ip, observer: _observer, ...unknown } = member;
-  checkUnknownOptions('discovered peer', unknown);
+  warnOfUnknownFields('discovered peer', member, ['ip', 'observer']);
   return { ip, address: checkIp('address', address), observer };
 }
 

@@ -38,9 +38,10 @@ export interface FollowOptions extends WaitOptions {
 export async function follow(
   raft: RaftNode,
   discovery: Discovery,
-  { signal, removeAfterMs = Infinity, ...unknown }: FollowOptions = {},
+  options: FollowOptions = {},
 ): Promise<void> {
-  checkUnknownOptions('follow', unknown);
+  checkUnknownOptions('follow', options, ['signal', 'removeAfterMs']);
+  const { signal, removeAfterMs = Infinity } = options;
   const isDuration = typeof removeAfterMs === 'number' && removeAfterMs > 0;
   checkOption('removeAfterMs', isDuration, 'a positive number', removeAfterMs);
   const lead = async ({ signal: leadership }: LeaderContext): Promise<void> => {

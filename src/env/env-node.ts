@@ -3,7 +3,7 @@ import { RaftNode } from '../node/node.js';
 import { type Clock, systemClock } from '../runtime/clock.js';
 import { notRunning } from '../runtime/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
-import type { StopOptions } from '../runtime/options/stop-options.js';
+import { rejectUnknownStopOptions, type StopOptions } from '../runtime/options/stop-options.js';
 import type { Settings } from './settings.js';
 import type { Wait } from './wait.js';
 
@@ -50,6 +50,8 @@ export class EnvNode extends RaftNode {
   }
 
   override stop(options?: StopOptions): Promise<void> {
+    const rejection = rejectUnknownStopOptions(options);
+    if (rejection !== null) return rejection;
     this.#stops++;
     return super.stop(options);
   }

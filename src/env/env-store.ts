@@ -1,7 +1,8 @@
 // The store of `fromEnv`: where it is, and where a new one may be created.
+import { readdirSync } from 'node:fs';
 import { lstat, readdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
-import { dirname, isAbsolute, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { RaftError } from '../core/errors.js';
 import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
 import { refuseOutsideDevelopment } from '../runtime/development.js';
@@ -9,6 +10,7 @@ import { errorField } from '../runtime/errors.js';
 import type { Stored } from '../runtime/store/store.js';
 import { FileStore } from '../stores/file/file.js';
 import { decode } from '../stores/file/state-file.js';
+import { relativePathProblems } from '../stores/paths.js';
 import type { Environment } from './parse.js';
 import { readVariable } from './variables.js';
 
@@ -23,8 +25,21 @@ export function readDataDirectory(env: Environment): string {
   return directory.replace(/^~(?=$|[/\\])/, () => homedir());
 }
 
+/** Returns the problem with a data directory that is relative, as the default is. */
+export function dataDirectoryProblems(env: Environment): readonly string[] {
+  const setting = { name: 'RAFTBEAT_DATA_DIR', example: '/var/lib/my-service', hasStore };
+  return relativePathProblems(readDataDirectory(env), setting);
+}
+
+function hasStore(directory: string): boolean {
+  try {
+    return readdirSync(directory).some((name) => name.startsWith(PREFIX));
+  } catch {
+    return false;
+  }
+}
+
 interface Placement {
-  /** As it was configured, so it can be relative. */
   readonly directory: string;
   readonly ip: string;
   /** The configured ids. Empty for a node that joins a running cluster. */
@@ -32,8 +47,8 @@ interface Placement {
 }
 
 /**
- * A file store that, outside development, is not created where its absence is probably a mistake. The errors
- * never advise moving files: after a restart with stale variables, a second move would overwrite the real store.
+ * A file store that, outside development, is not created where its absence is probably a mistake. The error
+ * never advises moving files: after a restart with stale variables, a second move would overwrite the real store.
  */
 export class EnvStore extends FileStore {
   readonly #placement: Placement;
@@ -51,20 +66,14 @@ export class EnvStore extends FileStore {
   }
 
   async #whyNotHere(): Promise<string | null> {
-    const { directory, ip, members } = this.#placement;
-    const absolute = dirname(this.path);
-    const missing = `"${absolute}" has no store for "${ip}"`;
+    const { ip, members } = this.#placement;
     // A joining node knows no members, and cannot start a cluster of its own.
-    const owners = members.length === 0 ? [] : await ownersIn(absolute);
-    if (owners.length > 0 && !owners.some((owner) => members.some((id) => isSameNodeId(id, owner))))
-      return (
-        `${missing}, only for ids that are not members: "${owners.join('", "')}". A changed port or name would start an empty cluster. ` +
-        'If that change was a mistake, restore the old ids in RAFTBEAT_MEMBERS. If this node is meant to start empty, set RAFTBEAT_DATA_DIR to the absolute path of a new directory'
-      );
-    if (isAbsolute(directory)) return null;
+    const owners = members.length === 0 ? [] : await ownersIn(dirname(this.path));
+    if (owners.length === 0 || owners.some((owner) => members.some((id) => isSameNodeId(id, owner))))
+      return null;
     return (
-      `RAFTBEAT_DATA_DIR must be an absolute path: ${missing}, and a new release folder or container would lose one that is created there. ` +
-      'Set it to the directory that has this node\'s store or, if the node has none, to a new one. That directory must outlast every release; see "The data directory" in options.md'
+      `"${dirname(this.path)}" has no store for "${ip}", only for ids that are not members: "${owners.join('", "')}". A changed port or name would start an empty cluster. ` +
+      'If that change was a mistake, restore the old ids in RAFTBEAT_MEMBERS. If this node is meant to start empty, set RAFTBEAT_DATA_DIR to the absolute path of a new directory'
     );
   }
 }

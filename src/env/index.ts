@@ -22,13 +22,14 @@ export type { EnvOptions } from './options.js';
  * - `RAFTBEAT_ADDRESS`: this node's address in that list. By default it is found by host name, IP address and
  *   `NODE_APP_INSTANCE`.
  * - `RAFTBEAT_SECRET`, `RAFTBEAT_SECRET_FILE` or `RAFTBEAT_SECRETS` (a JSON array): the cluster's secret.
- * - `RAFTBEAT_DATA_DIR`: the absolute path of a directory that survives restarts and deploys.
+ * - `RAFTBEAT_DATA_DIR`: the absolute path of a lasting directory outside the release folder.
  * - `RAFTBEAT_BIND`: the host, port or both to listen on, if they differ from the address.
  * - `RAFTBEAT_TIMEOUT_MS`: the election timeout. The default is 5000.
  *
  * If `NODE_ENV` is `development` or `test`, all of them are optional: the node then runs alone, and keeps its
- * store in `.raftbeat`. Anywhere else, it needs the members, and a secret for its port. `start()` then also refuses
- * to create a store in a relative directory, or in one that holds only stores of nodes that are not members.
+ * store in `.raftbeat`. Anywhere else, it needs the members, the data directory, and a secret for its port.
+ * `start()` then also refuses a list that omits a majority of the stored voters, and a directory that holds only
+ * stores of nodes that are not members.
  *
  * Under pm2, `start()` waits up to a minute, plus any `handoverMs` you set, for the old worker to release the
  * port and the store. A single node without a list of addresses waits for `handoverMs` plus 2 s, because a file
@@ -76,7 +77,7 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
  *
  * @returns undefined if none is set. Outside development, the transport then refuses to start
  * @throws RaftError `BAD_OPTION` naming the variable, if a secret is too short, its file cannot be read, or Node
- *   has misread an env file. Outside development, also if a secret is an unexpanded variable or command
+ *   has misread an env file. Outside development, also if a secret is an unexpanded variable or command, or a comment
  *
  * @example
  * ```ts

@@ -3,36 +3,13 @@
 // path would leave the store behind.
 import { resolve, sep } from 'node:path';
 import type { RaftWarning } from '../runtime/health/warnings.js';
+import { secretMistake } from '../runtime/options/secret-mistakes.js';
 
-type Mistake = readonly [pattern: RegExp, cause: string];
-
-const COMMAND: Mistake = [/\$\(.+\)|^`.+`$/, 'an unexpanded command'];
-const COMMENT: Mistake = [/\s#/, 'a trailing comment'];
-
-const SECRET_MISTAKES: readonly Mistake[] = [
-  COMMAND,
-  [/\$\{.+\}|^\$[A-Z_][A-Z\d_]*$/, 'an unexpanded variable'],
-  [/^\uFEFF/, 'a byte order mark'],
-  [/\0/, 'UTF-16 encoding'],
-  [/^["'“‘].*["'”’]$/s, 'surrounding quotes'],
-  [/^\s|\s$/, 'leading or trailing spaces'],
-  COMMENT,
-];
-
-const PATH_MISTAKES: readonly Mistake[] = [
-  COMMENT,
-  COMMAND,
+const PATH_MISTAKES: readonly (readonly [pattern: RegExp, cause: string])[] = [
+  [/\s#/, 'a trailing comment'],
+  [/\$\(.+\)|^`.+`$/, 'an unexpanded command'],
   [/\$[{A-Za-z_]|%\w+%/, 'an unexpanded variable'],
 ];
-
-function findMistake(mistakes: readonly Mistake[], value: string): string | undefined {
-  return mistakes.find(([pattern]) => pattern.test(value))?.[1];
-}
-
-/** Describes what is probably wrong with a secret, without quoting it. */
-export function secretMistake(secret: string): string | undefined {
-  return findMistake(SECRET_MISTAKES, secret);
-}
 
 /**
  * Returns a warning for each secret that looks like a mistake.
@@ -53,7 +30,7 @@ export function secretWarnings(name: string, secrets: readonly string[]): readon
 
 export function dataDirectoryWarnings(directory: string): readonly RaftWarning[] {
   const path = resolve(directory);
-  const cause = findMistake(PATH_MISTAKES, directory);
+  const cause = PATH_MISTAKES.find(([pattern]) => pattern.test(directory))?.[1];
   // The standalone server of Next.js changes its working directory to `.next`, so a relative path ends up in
   // the build output.
   if (cause === undefined && !path.split(sep).includes('.next')) return [];

@@ -32,7 +32,7 @@ const HTTP_KEYS: readonly (keyof HttpTransportOptions)[] = [
  */
 export function checkEnvOptions(options: EnvOptions): void {
   checkOption('options', typeof options === 'object' && options !== null, 'an object', options);
-  const misplaced = HTTP_KEYS.find((key) => key in options);
+  const misplaced = HTTP_KEYS.find((key) => Reflect.get(options, key) !== undefined);
   if (misplaced !== undefined)
     throw new RaftError(
       'BAD_OPTION',
@@ -42,5 +42,9 @@ export function checkEnvOptions(options: EnvOptions): void {
   if (http === undefined) return;
   checkOption('http', typeof http === 'object' && http !== null, 'an object of HttpTransport options', http);
   checkOption('http', transport === undefined, 'undefined when the transport option is set');
-  checkOption('http.listen', !('listen' in http), 'undefined; use http.server to share a port');
+  checkOption(
+    'http.listen',
+    Reflect.get(http, 'listen') === undefined,
+    'undefined; use http.server to share a port',
+  );
 }

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import { checkOption, RaftError } from '../core/errors.js';
 import { checkMember, type Member } from '../core/membership.js';
 import { MAX_MS } from '../core/timing.js';
+import { secretMistake } from '../runtime/options/secret-mistakes.js';
 import type { Environment } from './env-file.js';
-import { secretMistake } from './mistakes.js';
 
 export type { Environment };
 

@@ -4,14 +4,14 @@ import { RaftError } from '../core/errors.js';
 import { type Member, Membership } from '../core/membership.js';
 import { nodeIdKey } from '../core/node-id.js';
 import type { RaftNodeOptions } from '../node/options.js';
-import { refuseOutsideDevelopment } from '../runtime/development.js';
+import { isDevelopment, refuseOutsideDevelopment } from '../runtime/development.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { findOwnAddress, memberWithoutScheme, withoutScheme } from './address.js';
-import { EnvStore, readDataDirectory } from './env-store.js';
+import { dataDirectoryProblems, EnvStore, readDataDirectory } from './env-store.js';
 import { dataDirectoryWarnings } from './mistakes.js';
 import type { EnvOptions } from './options.js';
 import { type Environment, idOf, parseDuration, parseMembers } from './parse.js';
-import { newTransport, ownTransportWarnings } from './transport.js';
+import { newTransport, ownTransportWarnings, secretProblems } from './transport.js';
 import { readVariable } from './variables.js';
 
 type Members = readonly (string | Member)[];
@@ -28,6 +28,13 @@ const SINGLE_NODE_ID = 'local';
 
 const ENV_FILE_REMEDY = 'If the list is in a .env file, start Node with --env-file=.env (see frameworks.md)';
 
+const NO_MEMBERS =
+  'RAFTBEAT_MEMBERS is required in process.env: without it, every instance would be a leader. ' +
+  `List all instances as host:port, separated by commas, or set it to "${SINGLE_NODE_ID}" if only one process ever runs. ` +
+  `Unless its host name or IP address identifies an instance in the list, also set its RAFTBEAT_ADDRESS. ${ENV_FILE_REMEDY}`;
+
+const UNLESS_LOCAL = ` unless RAFTBEAT_MEMBERS is "${SINGLE_NODE_ID}"`;
+
 const SINGLE_NODE: RaftWarning = {
   code: 'NO_MEMBERS',
   message: `RAFTBEAT_MEMBERS is not set in process.env; running as a single node, which is always the leader. ${ENV_FILE_REMEDY}`,
@@ -42,12 +49,23 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
   const members = given.members ?? readMembers(env, Boolean(given.registry));
   const ids = members === undefined ? [] : Membership.of(members).ips;
   const isLocal = members === undefined || (ids.length === 1 && ids[0] === SINGLE_NODE_ID);
-  const address = given.ip ?? readAddress(env, members, isLocal);
-  const ip = address ?? SINGLE_NODE_ID;
   const isAlone = members === undefined || ids.length === 1;
   const isPlainName = typeof given.ip === 'string' && !given.ip.includes(':') && !http?.address;
-  const needsPort = address !== undefined && !(isAlone && isPlainName);
-  const created = !given.transport && needsPort ? newTransport(env, envOptions, ip, ids) : null;
+  const mayListen = !given.transport && !(isAlone && isPlainName);
+  const findAddress = (): string | undefined => given.ip ?? readAddress(env, members, isLocal);
+  const needsSecret = mayListen && (members === undefined || !isLocal || given.ip !== undefined);
+  refuseAllAtOnce([
+    () => (members === undefined ? [NO_MEMBERS] : []),
+    () => {
+      findAddress();
+      return [];
+    },
+    () => (needsSecret ? secretProblems(env, envOptions, members === undefined ? UNLESS_LOCAL : '') : []),
+    () => (given.store ? [] : dataDirectoryProblems(env)),
+  ]);
+  const address = findAddress();
+  const ip = address ?? SINGLE_NODE_ID;
+  const created = mayListen && address !== undefined ? newTransport(env, envOptions, ip, ids) : null;
   const directory = readDataDirectory(env);
   const hasTimeout = given.leaderTimeoutMs !== undefined || given.preset !== undefined;
   const timeout = hasTimeout ? undefined : readVariable(env, 'RAFTBEAT_TIMEOUT_MS');
@@ -70,6 +88,28 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
 }
 
 /**
+ * Outside development, runs every check, and names all the problems in one error.
+ *
+ * @param checks each returns what only development allows, and throws what is never allowed
+ * @throws RaftError `BAD_OPTION`
+ */
+function refuseAllAtOnce(checks: readonly (() => readonly string[])[]): void {
+  if (isDevelopment()) return;
+  const errors: RaftError[] = [];
+  const problems = checks.flatMap((check) => {
+    try {
+      return check();
+    } catch (error) {
+      if (!(error instanceof RaftError)) throw error;
+      errors.push(error);
+      return error.message;
+    }
+  });
+  if (problems.length === 1 && errors.length === 1) throw errors[0];
+  refuseOutsideDevelopment(...problems);
+}
+
+/**
  * Returns the members, or undefined if the node runs alone. With a registry, an explicit `[]` means that the
  * node will join a running cluster.
  */
@@ -80,11 +120,7 @@ function readMembers(env: Environment, canJoin: boolean): Members | undefined {
   const keys = ids.map(nodeIdKey);
   const repeated = ids.find((id, at) => keys.indexOf(nodeIdKey(id)) !== at);
   if (repeated !== undefined) throw new RaftError('BAD_OPTION', `RAFTBEAT_MEMBERS lists "${repeated}" twice`);
-  if (members.length > 0 || (canJoin && text.startsWith('['))) return members;
-  refuseOutsideDevelopment(
-    `RAFTBEAT_MEMBERS is required in process.env: without it, every instance would be a leader. List all instances as host:port, separated by commas, or set it to "${SINGLE_NODE_ID}" if only one process ever runs. ${ENV_FILE_REMEDY}`,
-  );
-  return undefined;
+  return members.length > 0 || (canJoin && text.startsWith('[')) ? members : undefined;
 }
 
 function readAddress(env: Environment, members: Members | undefined, isLocal: boolean): string | undefined {

@@ -3,20 +3,41 @@
 import { RaftError } from '../core/errors.js';
 import { BUS_LINK } from '../runtime/health/bus-link.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
+import { placeholderProblems, refusePlaceholders } from '../runtime/options/secret-mistakes.js';
 import type { Transport } from '../runtime/transport.js';
 import { admitsAnyone, isUnauthenticated } from '../transports/http/exposure.js';
 import { HttpTransport } from '../transports/http/http.js';
 import { checkBind } from '../transports/http/mistakes.js';
 import type { HttpTransportOptions } from '../transports/http/options.js';
 import { type Endpoint, isLoopback } from '../transports/shared/endpoint.js';
-import { GOOD_SECRET, refuseUnauthenticated, refuseUnexpanded } from '../transports/shared/secret.js';
+import { GOOD_SECRET, withOptOut } from '../transports/shared/secret.js';
 import { parseBind, resolveBind, toEndpoint } from './address.js';
 import { secretWarnings } from './mistakes.js';
 import type { EnvOptions } from './options.js';
 import { type Environment, readSecrets, secretVariables } from './parse.js';
 import { ignored, readVariable } from './variables.js';
 
-const NO_SECRET = `RAFTBEAT_SECRET is required, because any client that reaches the port could otherwise act as a cluster member. Give every node ${GOOD_SECRET}`;
+const GIVE_SECRET = `Give every node ${GOOD_SECRET}`;
+
+/**
+ * Returns the problem with the secret of the transport that `fromEnv` is about to create. The transport would
+ * refuse too, but its error names an option instead of the variable.
+ *
+ * @param condition when the secret is required, if that is not known yet
+ * @throws RaftError `BAD_OPTION` if the secret is invalid
+ */
+export function secretProblems(
+  env: Environment,
+  { http = {} }: EnvOptions,
+  condition: string,
+): readonly string[] {
+  if (http.secret !== undefined) return [];
+  const [name] = secretVariables(env);
+  if (name !== undefined) return placeholderProblems(name, readSecrets(env) ?? [], GIVE_SECRET);
+  if (!admitsAnyone(http) || http.unauthenticated === true) return [];
+  const problem = `RAFTBEAT_SECRET is required${condition}, because any client that reaches the port could otherwise act as a cluster member. ${GIVE_SECRET}`;
+  return [withOptOut(problem, 'http: { unauthenticated: true }')];
+}
 
 /**
  * Creates the transport, and returns it together with any configuration warnings.
@@ -54,9 +75,6 @@ export function newTransport(
     options.secret = secrets;
     warnings.push(...secretVariableWarnings(env, secrets));
   }
-  // The transport would refuse too, but its error names an option instead of the variable.
-  if (admitsAnyone(options))
-    refuseUnauthenticated(NO_SECRET, http.unauthenticated, 'http: { unauthenticated: true }');
   const transport = new HttpTransport(options);
   requireLoopback(options, own === null ? null : [own, ...peers]);
   return { transport, warnings };
@@ -65,11 +83,11 @@ export function newTransport(
 /**
  * Warns about likely mistakes in the `secrets` that were read from `env`, and about the variables they override.
  *
- * @throws RaftError `BAD_OPTION` outside development, if a secret is unexpanded
+ * @throws RaftError `BAD_OPTION` outside development, if a secret is a placeholder
  */
 export function secretVariableWarnings(env: Environment, secrets: readonly string[]): readonly RaftWarning[] {
   const [used = '', ...shadowed] = secretVariables(env);
-  refuseUnexpanded(used, secrets);
+  refusePlaceholders(used, secrets, GIVE_SECRET);
   return [...shadowed.map((name) => ignored(name, `${used} is also set`)), ...secretWarnings(used, secrets)];
 }
 

@@ -9,6 +9,8 @@ const PM2_RELOAD_MS = 60_000;
 /** How long a single process may take to close its store after its handover. */
 const CLOSE_MS = 2_000;
 
+const STOP_OTHER = 'stop the other process. Several processes need a list in RAFTBEAT_MEMBERS, or replicas';
+
 export interface Wait {
   readonly ms: number;
   /** When the wait is normal, and what to do otherwise. */
@@ -21,14 +23,18 @@ export function chooseWait(env: Environment, { options, isLocal }: Settings): Wa
   if (instance)
     return {
       ms: PM2_RELOAD_MS + (options.handoverMs ?? 0),
-      advice:
-        `This is normal during pm2 reload. Otherwise, several workers have the same NODE_APP_INSTANCE (${instance}) or RAFTBEAT_ADDRESS: ` +
-        'run them as one pm2 app with `instances` and set neither variable, or give each its own RAFTBEAT_ADDRESS',
+      advice: `This is normal during pm2 reload. Otherwise, ${isLocal ? STOP_OTHER : sameIdAdvice(instance)}`,
     };
   if (!isLocal) return null;
   return {
     ms: (options.handoverMs ?? DEFAULT_HANDOVER_MS) + CLOSE_MS,
-    advice:
-      'This is normal if a file watcher has restarted the service while a job was running. Otherwise, stop the other process',
+    advice: `This is normal if a file watcher has restarted the service while a job was running. Otherwise, ${STOP_OTHER}`,
   };
+}
+
+function sameIdAdvice(instance: string): string {
+  return (
+    `several workers have the same NODE_APP_INSTANCE (${instance}) or RAFTBEAT_ADDRESS: ` +
+    'run them as one pm2 app with `instances` and set neither variable, or give each its own RAFTBEAT_ADDRESS'
+  );
 }

@@ -41,7 +41,7 @@ export interface ResolvedHostOptions extends Omit<ResolvedRuntimeOptions, 'membe
  * @throws RaftError `BAD_OPTION` naming the option
  */
 export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOptions {
-  checkOptionNames(options, ['store', 'balance']);
+  checkOptionNames('RaftHost', options, ['store', 'balance']);
   const { store = new MemoryGroupStore(), balance = true } = options;
   const preset: string | undefined = options.preset;
   checkOption('preset', preset !== 'nacos', 'lan, service or wan (Nacos does not support groups)', preset);

@@ -19,7 +19,8 @@ import { withSchedulesCommand } from '../runtime/operations/command.js';
 import { MemberSurvey } from '../runtime/operations/member-survey.js';
 import { createOperations, type Operations } from '../runtime/operations/operations.js';
 import { viewOf } from '../runtime/operations/report.js';
-import type { StopOptions } from '../runtime/options/stop-options.js';
+import { rejectUnknownStopOptions, type StopOptions } from '../runtime/options/stop-options.js';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { detached } from '../runtime/process/async-context.js';
 import { ExitSignals } from '../runtime/process/exit-signals.js';
 import { RejectionThrottle } from '../runtime/rejection-throttle.js';
@@ -27,6 +28,7 @@ import { Counters } from '../runtime/reporting/counters.js';
 import { isHandled } from '../runtime/reporting/listeners.js';
 import { Reporter } from '../runtime/reporting/reporter.js';
 import { stopTransport } from '../runtime/stop-transport.js';
+import { adoptVoters } from '../runtime/store/stored-voters.js';
 import { Waiters } from '../runtime/waiters.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
 import type { HostMetrics } from '../wire/metrics-reply.js';
@@ -90,7 +92,7 @@ export interface GroupOptions {
  *   ip: 'app-1:7001',
  *   members: ['app-1:7001', 'app-2:7001', 'app-3:7001'],
  *   transport: new HttpTransport({ secret: process.env.RAFTBEAT_SECRET! }),
- *   store: new FileGroupStore('./data/groups'),
+ *   store: new FileGroupStore('/var/lib/billing'),
  *   preset: 'service',
  *   stopOnSignals: true,
  * });
@@ -185,6 +187,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    * @throws RaftError `BAD_OPTION`
    */
   group(name: string, options: GroupOptions = {}): RaftGroup {
+    checkUnknownOptions('group', options, ['bootstrap']);
     const known = this.#groups.get(name);
     if (known !== undefined) {
       const departure = this.#departures.get(known);
@@ -231,6 +234,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    *   the other
    */
   stop(options?: StopOptions): Promise<void> {
+    const rejection = rejectUnknownStopOptions(options);
+    if (rejection !== null) return rejection;
     const { leasedRuns } = this.#groupHost.schedules;
     if (options?.crashed === true) {
       for (const group of this.#groups.values()) group.onCrash();
@@ -410,10 +415,12 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   async #openStore(): Promise<Map<string, StoredState>> {
-    const { ip, store } = this.#options;
+    const { ip, store, members } = this.#options;
     this.#stopPoolMonitor = monitorThreadPool(this.#options, (warning) => this.emit('warning', warning));
     try {
-      return new Map(await store.open(ip, (error) => this.#failed(error)));
+      const opened = await store.open(ip, (error) => this.#failed(error));
+      await adoptVoters(store, { ip, members, hasRegistry: false });
+      return new Map(opened);
     } catch (error) {
       this.#stopPoolMonitor();
       throw error;

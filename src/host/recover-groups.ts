@@ -1,5 +1,6 @@
 import type { StoredState } from '../core/outputs.js';
 import { emptyStore, recover } from '../runtime/store/recovery.js';
+import { forgetVoters } from '../runtime/store/stored-voters.js';
 import type { GroupStore } from './group-store.js';
 
 /**
@@ -21,6 +22,7 @@ export async function recoverGroups(
     const now = Date.now();
     const states = new Map([...stored].map(([name, state]) => [name, recover(ip, state, now).state]));
     await store.save(states);
+    await forgetVoters(store);
     return states;
   } finally {
     await store.close();

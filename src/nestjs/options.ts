@@ -1,9 +1,9 @@
 import type { Logger } from '@nestjs/common';
-import { checkOption, RaftError } from '../core/errors.js';
+import { checkOption } from '../core/errors.js';
 import type { RaftNode } from '../node/node.js';
 import type { SharedRecord } from '../replicas/record.js';
 import type { Replica } from '../replicas/replica.js';
-import { isMisspelling } from '../runtime/options/unknown-options.js';
+import { checkUnknownOptions, isMisspelling } from '../runtime/options/unknown-options.js';
 import { SETTING_NAMES } from '../schedule/option-rules.js';
 import type { ScheduleOptions } from '../schedule/types.js';
 
@@ -76,9 +76,16 @@ export interface RaftbeatOptions {
   readonly enabled?: boolean | undefined;
 }
 
+const MODULE_KEYS: readonly (keyof RaftbeatOptions)[] = ['elector', 'schedules', 'enabled'];
+
+function adviceForModule(name: string): string | undefined {
+  if (MODULE_KEYS.some((key) => isMisspelling(name, key))) return undefined;
+  return `set node options in elector. The options are ${MODULE_KEYS.join(', ')}`;
+}
+
 /** @throws RaftError `BAD_OPTION` */
 export function checkModuleOptions(options: RaftbeatOptions): void {
-  checkKeys('RaftbeatModule', options, ['elector', 'schedules', 'enabled'], 'Set node options in elector');
+  checkKeys('RaftbeatModule', options, MODULE_KEYS, adviceForModule);
   const { elector, schedules = {}, enabled } = options;
   checkOption(
     'RaftbeatModule: elector',
@@ -99,14 +106,10 @@ export function checkKeys(
   owner: string,
   options: object,
   known: readonly string[],
-  advice = 'Remove it',
+  adviceFor?: (name: string) => string | undefined,
 ): void {
   checkOption(owner, typeof options === 'object' && options !== null, 'an object of options', options);
-  const unknown = Object.keys(withoutUndefined(options)).find((key) => !known.includes(key));
-  if (unknown === undefined) return;
-  const intended = known.find((key) => isMisspelling(unknown, key));
-  const remedy = intended ? `Did you mean "${intended}"?` : `${advice}; the options are ${known.join(', ')}`;
-  throw new RaftError('BAD_OPTION', `${owner} has no option "${unknown}". ${remedy}`);
+  checkUnknownOptions(owner, options, known, adviceFor);
 }
 
 export function withoutUndefined<Options extends object>(options: Options): Options {

@@ -12,6 +12,7 @@ import {
   refuseUnsafeDefaults,
   resolveRuntimeOptions,
 } from '../runtime/options/options.js';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { MemoryStore } from '../runtime/store/memory-store.js';
 import type { RaftStore } from '../runtime/store/store.js';
 import type { Transport } from '../runtime/transport.js';
@@ -104,7 +105,7 @@ const NODE_KEYS: readonly (keyof RaftNodeOptions)[] = [
  * @throws RaftError `BAD_OPTION` naming the option
  */
 export function resolveOptions(options: RaftNodeOptions): ResolvedOptions {
-  checkOptionNames(options, NODE_KEYS);
+  checkOptionNames('RaftNode', options, NODE_KEYS);
   const { rules = options.preset === 'nacos' ? 'nacos' : 'raftbeat' } = options;
   const { store = new MemoryStore(), nacosDatums = null } = options;
   const {
@@ -168,10 +169,11 @@ function resolveRegistry(
     'a store with a fold method, which the registry requires',
     store,
   );
-  const limits = { ...REGISTRY_LIMITS, ...(given === true ? {} : given) };
+  const overrides = given === true ? {} : given;
+  checkUnknownOptions('registry', overrides, Object.keys(REGISTRY_LIMITS));
+  const defined = Object.entries(overrides).filter(([, value]) => value !== undefined);
+  const limits = { ...REGISTRY_LIMITS, ...Object.fromEntries(defined) };
   for (const [name, value] of Object.entries(limits)) {
-    const isKnown = Object.hasOwn(REGISTRY_LIMITS, name);
-    if (!isKnown) throw new RaftError('BAD_OPTION', `registry.${name}: there is no such limit`);
     checkOption(`registry.${name}`, Number.isSafeInteger(value) && value > 0, 'an integer above 0', value);
     const max = WIRE_LIMITS[name] ?? Infinity;
     checkOption(`registry.${name}`, value <= max, `at most ${max}`, value);

@@ -5,11 +5,12 @@ import { checkOption, type ErrorReply, RaftError } from '../core/errors.js';
 import type { RaftHost } from '../host/host.js';
 import type { Elector } from '../runtime/elector.js';
 import { type Operations, operationsOf } from '../runtime/operations/operations.js';
+import { refusePlaceholders } from '../runtime/options/secret-mistakes.js';
 import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { reasonOf } from '../runtime/reason.js';
 import { type PageRequest, pageRequestOf, queryOf, respond } from './dashboard/respond.js';
 import type { PageResponse } from './dashboard/responses.js';
-import { isSendableToken, MIN_TOKEN_LENGTH } from './dashboard/token.js';
+import { GOOD_TOKEN, isSendableToken, MIN_TOKEN_LENGTH } from './dashboard/token.js';
 
 export type {
   ActionReply,
@@ -145,8 +146,8 @@ function validate<FrameworkRequest>(
     typeof options === 'object' && options !== null,
     'an object with token or authorize',
   );
-  const { token, authorize, controls, ...unknown } = options;
-  checkUnknownOptions('dashboard', unknown, { token, authorize });
+  const { token, authorize, controls } = options;
+  checkUnknownOptions('dashboard', options, ['token', 'authorize', 'controls']);
   if (token === undefined && authorize === undefined)
     throw new RaftError(
       'BAD_OPTION',
@@ -156,6 +157,7 @@ function validate<FrameworkRequest>(
     typeof token === 'string' && token.trim().length >= MIN_TOKEN_LENGTH && isSendableToken(token);
   const expected = `a string of at least ${MIN_TOKEN_LENGTH} printable ASCII characters, for example from "openssl rand -hex 32"`;
   checkOption('token', token === undefined || isToken, expected);
+  if (token !== undefined) refusePlaceholders("the dashboard's token", [token], GOOD_TOKEN);
   checkOption('authorize', authorize === undefined || typeof authorize === 'function', 'a function');
   checkOption('controls', controls === undefined || typeof controls === 'boolean', 'true or false', controls);
   return options;

@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
 import { checkOption, RaftError, shortText } from '../core/errors.js';
 import { hasMethods, type RuntimeOptions } from '../runtime/options/options.js';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import type { SharedRecord } from './record.js';
 
 /** Options of a {@link Replica}. */
@@ -78,12 +79,7 @@ export function resolveReplicaOptions(options: ReplicaOptions): ReplicaOptions &
       'BAD_OPTION',
       "record must be a SharedRecord, such as inKubernetes('billing') or inPostgres(pool, 'billing', { schema: 'public' })",
     );
-  const unknown = Object.keys(options).find((key) => !KEYS.includes(key));
-  if (unknown !== undefined)
-    throw new RaftError(
-      'BAD_OPTION',
-      `${unknown} is not a Replica option; valid options are ${KEYS.join(', ')}`,
-    );
+  checkUnknownOptions('Replica', options, KEYS);
   const { label = `${hostname()}/${process.pid}`, priority = 1 } = options;
   checkOption(
     'priority',

@@ -1,6 +1,6 @@
 // The one table of a schedule's options, for `schedule` and for the NestJS module.
-import { checkOption, RaftError } from '../core/errors.js';
-import { isMisspelling } from '../runtime/options/unknown-options.js';
+import { checkOption } from '../core/errors.js';
+import { checkUnknownOptions, isMisspelling } from '../runtime/options/unknown-options.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
 import { HISTORY_MODES, type HistoryMode } from './state/recent.js';
 import type { ScheduleOptions } from './types.js';
@@ -87,9 +87,7 @@ export const SETTING_NAMES: readonly string[] = Object.entries(RULES).flatMap(([
 
 /** @throws RaftError `BAD_OPTION` for an unknown option or an invalid value */
 export function checkScheduleOptions(options: object): void {
-  // An option that is undefined asks for nothing.
-  for (const [name, value] of Object.entries(options))
-    if (!Object.hasOwn(RULES, name) && value !== undefined) throw unknownOption(name);
+  checkUnknownOptions('schedule', options, OPTION_NAMES, adviceFor);
   for (const [name, { check }] of Object.entries(RULES)) {
     const value: unknown = Reflect.get(options, name);
     if (check === undefined || (value === undefined && name !== 'name')) continue;
@@ -100,14 +98,12 @@ export function checkScheduleOptions(options: object): void {
   }
 }
 
-function unknownOption(name: string): RaftError {
+/** Translates the option names of other schedulers. */
+function adviceFor(name: string): string | undefined {
   const intended =
     FOREIGN_NAMES.get(name.toLowerCase()) ?? OPTION_NAMES.find((known) => isMisspelling(name, known));
-  const advice =
-    intended === undefined
-      ? `remove it. The options are ${OPTION_NAMES.join(', ')}`
-      : `did you mean "${intended}"?${intended === 'maxAttempts' ? ' It counts the first attempt too' : ''}`;
-  return new RaftError('BAD_OPTION', `schedule has no option ${JSON.stringify(name)}; ${advice}`);
+  if (intended === undefined) return undefined;
+  return `did you mean "${intended}"?${intended === 'maxAttempts' ? ' It counts the first attempt too' : ''}`;
 }
 
 /** Returns NaN for an invalid value. */

@@ -20,8 +20,10 @@ import {
 } from '../core/registry/datum.js';
 import { checkChanges, type OwnChanges } from '../runtime/store/registry-state.js';
 import type { RaftStore, Stored } from '../runtime/store/store.js';
+import { isVoters, type StoredVoters, type Voters } from '../runtime/store/stored-voters.js';
 import { checkFormat, corrupt, earlierWriteFailed, readFileOrNull, rm, syncDirectory } from './file/files.js';
 import { LockedPath } from './locked-path.js';
+import { checkStorePath } from './paths.js';
 import { FILE_MODE } from './permissions.js';
 import { checkOwner, isStoredState, stateOf } from './stored-state.js';
 
@@ -54,6 +56,8 @@ interface Head extends StoredState {
   readonly ip: string;
   /** The snapshot's metadata; null until data is first saved. */
   readonly base: Omit<Base, 'datums'> | null;
+  /** Earlier releases ignore this field, and drop it when they save. */
+  readonly voters?: Voters;
 }
 
 /**
@@ -69,6 +73,7 @@ interface Opened {
   lastSeq: number;
   committedSeq: number;
   failure: unknown;
+  voters: Voters;
 }
 
 /**
@@ -85,15 +90,27 @@ export class LmdbStore implements RaftStore {
   /**
    * @param path the database file. `open` creates missing parent directories. The store also uses
    *   `<path>-lock` and names starting with `<path>.lock`.
-   * @throws RaftError `BAD_OPTION` for an empty path
+   * @throws RaftError `BAD_OPTION` for an empty path, or outside development for a relative one
    */
   constructor(path: string) {
+    checkStorePath('LmdbStore', 'file', path);
     this.#locked = new LockedPath(path);
   }
 
   /** The absolute path of the database file. */
   get path(): string {
     return this.#locked.path;
+  }
+
+  /** @internal */
+  get internalVoters(): StoredVoters {
+    const replace = (voters: Voters): Promise<void> =>
+      this.#locked.write(async (opened) => {
+        opened.voters = voters;
+        const head = readHead(opened.root, this.path, opened.ip);
+        if (head !== null) await committed(opened.root.put(HEAD, JSON.stringify({ ...head, voters })));
+      });
+    return { ids: this.#locked.opened?.voters, replace };
   }
 
   /**
@@ -157,7 +174,17 @@ export class LmdbStore implements RaftStore {
       const datums = root.openDB<string, string>('datums', { encoding: 'string' });
       const tail = root.openDB<string, number>('tail', { encoding: 'string' });
       await syncDirectory(dirname(this.path));
-      const opened = { ip, root, datums, tail, base: null, lastSeq: 0, committedSeq: 0, failure: null };
+      const opened = {
+        ip,
+        root,
+        datums,
+        tail,
+        base: null,
+        lastSeq: 0,
+        committedSeq: 0,
+        failure: null,
+        voters: head?.voters,
+      };
       return [opened, head === null ? null : await this.#read(opened, head)];
     } catch (error) {
       await root.close();
@@ -227,7 +254,7 @@ function readHead(root: RootDatabase<string, string>, path: string, ip: string):
   if (text === undefined) return null;
   const head = JSON.parse(text) as Head;
   checkFormat(path, head.format, FORMAT);
-  if (typeof head.ip !== 'string' || !isStoredState(head))
+  if (typeof head.ip !== 'string' || !isVoters(head.voters) || !isStoredState(head))
     throw corrupt(path, 'a field has an invalid value');
   checkOwner(path, head.ip, ip);
   return head;
@@ -267,7 +294,10 @@ function write(opened: Opened, state: StoredState, changes: OwnChanges | null): 
   for (const batch of append) tail.putSync(batch.revision.seq, JSON.stringify(batch));
   opened.lastSeq = end + append.length;
   if (changes !== null) opened.base ??= { revision: NO_DATA.base.revision, stampFloor: 0 };
-  root.putSync(HEAD, JSON.stringify({ format: FORMAT, ip, ...state, base: opened.base } satisfies Head));
+  root.putSync(
+    HEAD,
+    JSON.stringify({ format: FORMAT, ip, ...state, base: opened.base, voters: opened.voters } satisfies Head),
+  );
 }
 
 /** Applies the log's committed batches to the snapshot. */

@@ -190,8 +190,8 @@ class Takeover {
   #inUse({ pid, namespace }: LockOwner): RaftError {
     const advice =
       pid === this.#self.pid && namespace === this.#self.namespace
-        ? 'that is this process, so give each node in it its own store. If a watcher such as bun --watch has reloaded it in place, use a MemoryStore in development'
-        : 'stop that process, or give each node its own store';
+        ? 'that is this process, so create the node only once, or give each member of one cluster its own store. If a watcher such as bun --watch has reloaded it in place, use a MemoryStore in development'
+        : 'stop that process. Several processes need a member list, in which each has its own id and store, or replicas';
     return new RaftError('STORE_IN_USE', `${this.#path} is held by process ${pid}: ${advice}`);
   }
 

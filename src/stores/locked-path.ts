@@ -1,6 +1,6 @@
 import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { assert, checkOption, RaftError } from '../core/errors.js';
+import { assert, RaftError } from '../core/errors.js';
 import type { StoredState } from '../core/outputs.js';
 import type { DataChanges } from '../core/registry/datum.js';
 import { reasonOf } from '../runtime/reason.js';
@@ -23,9 +23,7 @@ export class LockedPath<Opened> {
   #saving = false;
   #last: Promise<unknown> = Promise.resolve();
 
-  /** @throws RaftError `BAD_OPTION` unless `path` is a non-empty string */
   constructor(path: string) {
-    checkOption('path', isPath(path), 'a file path', path);
     this.path = resolveStorePath(path);
   }
 
@@ -131,8 +129,4 @@ export class LockedPath<Opened> {
     this.#last = result.catch(() => {});
     return result;
   }
-}
-
-export function isPath(path: unknown): boolean {
-  return typeof path === 'string' && path !== '';
 }

@@ -1,12 +1,11 @@
 import { createHash } from 'node:crypto';
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { checkOption, RaftError, textOf } from '../core/errors.js';
+import { RaftError, textOf } from '../core/errors.js';
 import type { NacosDatum } from '../core/nacos/messages.js';
 import type { NacosDatumStore } from '../node/nacos/store.js';
 import { checkFormat, replaceFile } from './file/files.js';
-import { isPath } from './locked-path.js';
-import { resolveStorePath } from './paths.js';
+import { checkStorePath, resolveStorePath } from './paths.js';
 import { DIRECTORY_MODE } from './permissions.js';
 
 const FORMAT = 1;
@@ -25,10 +24,10 @@ export class NacosDatumFiles implements NacosDatumStore {
 
   /**
    * @param path a dedicated directory, created by `open` if necessary
-   * @throws RaftError `BAD_OPTION` for an empty path
+   * @throws RaftError `BAD_OPTION` for an empty path, or outside development for a relative one
    */
   constructor(path: string) {
-    checkOption('path', isPath(path), 'a directory path', path);
+    checkStorePath('NacosDatumFiles', 'directory', path);
     this.path = resolveStorePath(path);
   }
 

@@ -1,4 +1,51 @@
-import { resolve, win32 } from 'node:path';
+import { isAbsolute, resolve, win32 } from 'node:path';
+import { checkOption } from '../core/errors.js';
+import { refuseOutsideDevelopment } from '../runtime/development.js';
+
+/** A setting that says where a store is. */
+export interface PathSetting {
+  /** The option, variable or flag, as an error names it. */
+  readonly name: string;
+  readonly example: string;
+  /** Whether a store exists at the setting's absolute path. A constructor omits it, because it must not block. */
+  readonly hasStore?: (absolute: string) => boolean;
+}
+
+const MOVE_STORE =
+  'stop every node that uses it, and move its files to the new place. If that place already has a store, move nothing: never overwrite a store';
+
+/**
+ * Returns the problem with a relative path. An existing store is no excuse, because it may have been copied
+ * with the code, and every release would then start from the same term.
+ *
+ * The text quotes the resolved path only if it has a store, because it is usually inside the release folder.
+ */
+export function relativePathProblems(
+  path: string,
+  { name, example, hasStore }: PathSetting,
+): readonly string[] {
+  if (isAbsolute(path)) return [];
+  const problem = `${name} must be an absolute path outside the release folder, such as ${example}, because a deploy could otherwise lose or replace the store, and fencing tokens would repeat`;
+  if (hasStore === undefined)
+    return [
+      `${problem}. If this deployment has written a store at "${path}" in its working directory, ${MOVE_STORE}`,
+    ];
+  const absolute = resolveStorePath(path);
+  if (!hasStore(absolute)) return [problem];
+  return [`${problem}. There is a store at "${absolute}". If this deployment wrote it, ${MOVE_STORE}`];
+}
+
+/**
+ * Validates the path that the constructor of the class `store` has received.
+ *
+ * @param name the constructor's parameter
+ * @throws RaftError `BAD_OPTION` for an empty path, or outside development for a relative one
+ */
+export function checkStorePath(store: string, kind: 'file' | 'directory', path: string, name = 'path'): void {
+  checkOption(name, typeof path === 'string' && path !== '', `a ${kind} path`, path);
+  const example = `/var/lib/my-service/${kind === 'file' ? 'raft' : 'data'}`;
+  refuseOutsideDevelopment(...relativePathProblems(path, { name: `the ${name} of ${store}`, example }));
+}
 
 /**
  * Returns the absolute path of a store. Stores are often named after the node id, as in

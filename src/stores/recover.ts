@@ -1,5 +1,6 @@
 import { emptyStore, type Recovery, recover } from '../runtime/store/recovery.js';
 import type { RaftStore } from '../runtime/store/store.js';
+import { forgetVoters } from '../runtime/store/stored-voters.js';
 
 /**
  * Recovers a cluster that has permanently lost its quorum, using the store of the stopped node `ip`. With a
@@ -21,6 +22,7 @@ export async function recoverCluster(store: RaftStore, ip: string): Promise<Reco
     const recovery = recover(ip, stored, Date.now(), stored.data);
     const { state, base } = recovery;
     await (base === undefined ? store.save(state) : store.save(state, { base }));
+    await forgetVoters(store);
     return recovery;
   } finally {
     await store.close();

@@ -1,3 +1,4 @@
+import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { groupBy, problem } from './linearizable-problem.js';
 import { type Order, search } from './linearizable-search.js';
 import { type KeyState, type RegistryOperation, UNUSED } from './registry-model.js';
@@ -37,8 +38,10 @@ export type Linearizability =
  */
 export function checkLinearizable(
   history: readonly RegistryOperation[],
-  { budget = 200_000 }: LinearizableOptions = {},
+  options: LinearizableOptions = {},
 ): Linearizability {
+  checkUnknownOptions('checkLinearizable', options, ['budget']);
+  const { budget = 200_000 } = options;
   const keys: string[] = [];
   const effective = history.filter((op) => op.return === null || op.output !== 'FAILED');
   for (const [key, operations] of groupBy(effective, (op) => op.key)) {

@@ -1,6 +1,7 @@
 import type { Beat, RaftRequest } from '../core/messages.js';
 import type { PeerSnapshot } from '../core/peer.js';
 import { isBuiltIn } from '../runtime/built-in.js';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import type { Receive, Transport } from '../runtime/transport.js';
 import type { RaftReply, StateReply } from '../wire/replies.js';
 import { type ContractCase, check, show } from './contract.js';
@@ -68,8 +69,10 @@ export interface TransportContractOptions {
  */
 export function transportContract(
   harness: TransportHarness,
-  { strict = false }: TransportContractOptions = {},
+  options: TransportContractOptions = {},
 ): readonly ContractCase[] {
+  checkUnknownOptions('transportContract', options, ['strict']);
+  const { strict = false } = options;
   const rules = strict ? { ...RULES, ...STRICT_RULES } : RULES;
   return Object.entries(rules).map(([name, rule]) => ({ name, run: () => runRule(harness, rule, strict) }));
 }

@@ -34,8 +34,9 @@ export interface BroadcastTransportChannel {
  */
 export class BroadcastTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
-  constructor({ channel, ...unknown }: BroadcastTransportOptions = {}) {
-    checkUnknownOptions('BroadcastTransport', unknown);
+  constructor(options: BroadcastTransportOptions = {}) {
+    checkUnknownOptions('BroadcastTransport', options, ['channel']);
+    const { channel } = options;
     const isChannel = channel === undefined || typeof channel?.postMessage === 'function';
     checkOption('channel', isChannel, 'a BroadcastChannel or a MessagePort', channel);
     super(new ChannelBus(channel ?? null));

@@ -41,8 +41,9 @@ export interface ClusterTransportOptions {
  */
 export class ClusterTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` if this process has no IPC channel */
-  constructor({ port = process, ...unknown }: ClusterTransportOptions = {}) {
-    checkUnknownOptions('ClusterTransport', unknown);
+  constructor(options: ClusterTransportOptions = {}) {
+    checkUnknownOptions('ClusterTransport', options, ['port']);
+    const { port = process } = options;
     checkOption(
       'port',
       typeof port?.send === 'function',

@@ -10,7 +10,7 @@ import {
 } from './broker/broker.js';
 import { BrokerBus } from './broker/broker-bus.js';
 import type { BusSecretOptions } from './broker/options.js';
-import { checkOtherOptions } from './broker/settings.js';
+import { checkBusOptionNames } from './broker/settings.js';
 import { BusTransport } from './bus/bus.js';
 import type { BusMessage } from './bus/bus-message.js';
 
@@ -71,8 +71,8 @@ export interface NatsTransportMessage {
 export class NatsTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
   constructor(options: NatsTransportOptions) {
-    const { connection, subject = 'raftbeat', ...rest } = options;
-    checkOtherOptions('NatsTransport', rest);
+    const { connection, subject = 'raftbeat' } = options;
+    checkBusOptionNames('NatsTransport', options, ['connection', 'subject']);
     checkOption('connection', typeof connection?.publish === 'function', 'a NATS connection');
     const isSubject = typeof subject === 'string' && /^[^\s.*>]+(\.[^\s.*>]+)*$/.test(subject);
     checkOption('subject', isSubject, 'a subject without wildcards', subject);

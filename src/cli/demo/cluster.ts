@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { env } from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -52,7 +52,7 @@ export class DemoCluster {
   readonly ledger: Ledger = new Ledger();
   /** Called whenever a member sends a message or exits. */
   changed: () => void = () => {};
-  readonly #directory = mkdtempSync(join(tmpdir(), 'raftbeat-'));
+  readonly #directory = mkdtempSync(resolve(tmpdir(), 'raftbeat-'));
   /** The secret is passed in the environment, because other users can read a process's arguments. */
   readonly #env = { ...env, RAFTBEAT_SECRET: randomBytes(32).toString('hex') };
   #failure: Error | null = null;

@@ -87,8 +87,9 @@ export class RegistryClient {
    * Asks the new node for its store id, and records the id in the membership change. Another process at the
    * same address then cannot take the new node's place.
    */
-  async addPeer(ip: string, { priority = 1, ...unknown }: AddPeerOptions = {}): Promise<void> {
-    checkUnknownOptions('addPeer', unknown);
+  async addPeer(ip: string, options: AddPeerOptions = {}): Promise<void> {
+    checkUnknownOptions('addPeer', options, ['priority']);
+    const { priority = 1 } = options;
     checkIp('ip', ip);
     checkMember('addPeer', { ip, priority });
     this.#driver.options.transport.checkPeer?.(ip);
@@ -115,12 +116,9 @@ export class RegistryClient {
     else await this.#forwarder.changeMembers(change, leader);
   }
 
-  async #write(
-    key: string,
-    value: string | null,
-    { ifTimestamp, ...unknown }: WriteOptions,
-  ): Promise<WriteReply> {
-    checkUnknownOptions(value === null ? 'remove' : 'publish', unknown, { ifTimestamp });
+  async #write(key: string, value: string | null, options: WriteOptions): Promise<WriteReply> {
+    checkUnknownOptions(value === null ? 'remove' : 'publish', options, ['ifTimestamp']);
+    const { ifTimestamp } = options;
     if (ifTimestamp !== undefined && !(Number.isSafeInteger(ifTimestamp) && ifTimestamp >= 0)) {
       const message = `ifTimestamp must be a non-negative integer, got ${shortText(ifTimestamp)}`;
       throw new RaftError('BAD_REQUEST', message);

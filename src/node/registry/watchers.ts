@@ -50,8 +50,8 @@ export function matches(prefix: string, key: string): boolean {
 /** @throws RaftError `BAD_OPTION` */
 function checkPattern(pattern: KeyPattern): void {
   if (typeof pattern === 'string') return;
-  const { prefix, ...unknown } = pattern ?? {};
-  checkUnknownOptions('listen', unknown);
+  checkUnknownOptions('listen', pattern, ['prefix']);
+  const prefix = pattern?.prefix;
   checkOption('prefix', typeof prefix === 'string', 'a string', prefix);
 }
 

@@ -2,6 +2,9 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 
 export const MIN_TOKEN_LENGTH = 16;
 
+/** How to replace a token that anyone can guess. */
+export const GOOD_TOKEN = 'Use a random token, for example from "openssl rand -hex 32"';
+
 /** Whether a browser can send `token` in a header. Surrounding whitespace, such as a file's newline, is ignored. */
 export function isSendableToken(token: string): boolean {
   return /^[ -~]+$/.test(token.trim());

@@ -49,12 +49,8 @@ export function inKubernetes(name: string, options: KubernetesOptions = {}): Sha
     "a Kubernetes name of lowercase letters, digits, '-' and '.', such as billing",
     name,
   );
-  const {
-    namespace: given,
-    directory = '/var/run/secrets/kubernetes.io/serviceaccount',
-    ...unknown
-  } = options ?? {};
-  checkUnknownOptions('inKubernetes', unknown, { namespace: given });
+  const { namespace: given, directory = '/var/run/secrets/kubernetes.io/serviceaccount' } = options ?? {};
+  checkUnknownOptions('inKubernetes', options, ['namespace', 'directory']);
   checkOption('directory', typeof directory === 'string', 'a path', directory);
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env;
   // There is no fallback to a local election, because that would make every process a leader.

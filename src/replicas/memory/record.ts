@@ -46,8 +46,8 @@ export function inMemory(options: InMemoryOptions = {}): SharedRecord {
   // The message omits the rejected argument, which may be a database URL with a password.
   if (typeof options !== 'object')
     throw new RaftError('BAD_OPTION', 'inMemory takes no name or URL, only options such as { warn: false }');
-  const { warn: shouldWarn = true, ...unknown } = options ?? {};
-  checkUnknownOptions('inMemory', unknown);
+  const { warn: shouldWarn = true } = options ?? {};
+  checkUnknownOptions('inMemory', options, ['warn']);
   checkOption('warn', typeof shouldWarn === 'boolean', 'a boolean', shouldWarn);
 
   const cell: { value: string | null } = { value: null };

@@ -63,9 +63,9 @@ export function inPostgres(pool: PostgresPool, name: string, options: PostgresOp
   if (!isPool(pool)) throw new RaftError('BAD_OPTION', NOT_A_POOL);
   const isName = isText(name) && name.length <= MAX_NAME_LENGTH;
   checkOption('name', isName, `a string of 1 to ${MAX_NAME_LENGTH} characters without NUL`, name);
-  const { schema, ...unknown } = options ?? {};
+  const { schema } = options ?? {};
   if (schema === undefined) throw new RaftError('BAD_OPTION', NO_SCHEMA);
-  checkUnknownOptions('inPostgres', unknown);
+  checkUnknownOptions('inPostgres', options, ['schema']);
   const isSchema = isText(schema) && Buffer.byteLength(schema) <= MAX_SCHEMA_BYTES;
   checkOption('schema', isSchema, `a string of 1 to ${MAX_SCHEMA_BYTES} bytes without NUL`, schema);
 

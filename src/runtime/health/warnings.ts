@@ -83,9 +83,8 @@ export interface RaftWarning {
    *   Or a transport, dashboard or metrics exporter is probably set up incorrectly.
    * - `THREAD_POOL_DELAY`: tasks wait so long in Node's thread pool that the saves of a durable store endanger
    *   elections. The warning appears at most once a minute.
-   * - `UNKNOWN_OPTION`: a member field, an environment variable or a schedule's option is ignored,
-   *   probably because it is misspelled. For the options of transports, discovery and method calls, this is a
-   *   Node.js process warning instead of an event.
+   * - `UNKNOWN_OPTION`: a member's field or an environment variable is ignored, probably because it is
+   *   misspelled. For a discovered peer's field, this is a Node.js process warning instead of an event.
    * - `VOLATILE_REGISTRY`: a multi-node registry has no durable store, so overlapping restarts can lose the
    *   quorum and the data.
    */

@@ -9,7 +9,7 @@ import { ownProcess } from '../process/own-process.js';
 import type { Logger, LoggerOption, MessageLogger } from '../reporting/logger.js';
 import { withFields, withFieldsFirst } from '../reporting/logger-adapters.js';
 import type { Transport } from '../transport.js';
-import { memberWarnings } from './unknown-options.js';
+import { checkUnknownOptions, memberWarnings } from './unknown-options.js';
 
 export const DEFAULT_HANDOVER_MS = 5_000;
 
@@ -25,6 +25,7 @@ export interface RuntimeOptions extends Partial<Timing> {
   readonly ip: string;
   /**
    * All members, including this node. Use the same list on every node: different lists can cause split brain.
+   * Outside development, `start()` rejects a list that omits a majority of the voters in a built-in durable store.
    * With a registry, the list only initializes a new cluster, and a node that joins later passes `[]`.
    * On NATS, Redis and `node:cluster`, spell each id exactly as that node's `ip` does.
    *
@@ -120,20 +121,13 @@ const RUNTIME_KEYS: readonly (keyof RuntimeOptions | 'preset')[] = [
  * Checks that `options` is an object, and that each key is either a shared option or listed in `ownKeys`.
  * @throws RaftError `BAD_OPTION`
  */
-export function checkOptionNames(options: object, ownKeys: readonly string[]): void {
+export function checkOptionNames(owner: string, options: object, ownKeys: readonly string[]): void {
   checkOption('options', typeof options === 'object' && options !== null, 'an object', options);
-  if (Object.keys(options).includes('mayLead'))
-    throw new RaftError(
-      'BAD_OPTION',
-      'mayLead: this option is only for replicas; to keep a node or host from leading, give its member priority: 0',
-    );
-  const keys = [...RUNTIME_KEYS, ...ownKeys];
-  for (const key of Object.keys(options))
-    if (!keys.includes(key))
-      throw new RaftError(
-        'BAD_OPTION',
-        `${key}: there is no such option; valid options are ${keys.join(', ')}`,
-      );
+  checkUnknownOptions(owner, options, [...RUNTIME_KEYS, ...ownKeys], (name) =>
+    name === 'mayLead'
+      ? 'this option is only for replicas. To keep a node or host from leading, give its member priority: 0'
+      : undefined,
+  );
 }
 
 /**
@@ -203,14 +197,16 @@ export function refuseUnsafeDefaults(
   store: object | undefined,
   stores: { readonly durable: string; readonly memory: string },
 ): void {
+  const problems: string[] = [];
   if (isMemberListMissing)
-    refuseOutsideDevelopment(
+    problems.push(
       `members is required with a transport: without it, every instance would be a leader. List all nodes in members, or pass ['${ip}'] if only this one ever runs`,
     );
   if (store === undefined)
-    refuseOutsideDevelopment(
-      `store is required: without it, a restart loses all state, and fencing tokens can repeat. Pass a ${stores.durable} from raftbeat/file, or new ${stores.memory}() to accept that loss`,
+    problems.push(
+      `store is required: without it, a restart loses all state, and fencing tokens can repeat. Pass a ${stores.durable} from raftbeat/file with an absolute path, or new ${stores.memory}() to accept that loss`,
     );
+  refuseOutsideDevelopment(...problems);
 }
 
 function timingOf(preset: PresetName, options: Partial<Timing>): Timing {

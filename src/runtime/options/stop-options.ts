@@ -1,3 +1,5 @@
+import { checkUnknownOptions } from './unknown-options.js';
+
 /** Options of `stop()` on a node, host or replica. */
 export interface StopOptions {
   /**
@@ -9,4 +11,17 @@ export interface StopOptions {
    * @default false
    */
   readonly crashed?: boolean | undefined;
+}
+
+/**
+ * Returns a promise that rejects with `BAD_OPTION` if `stop()` has an unknown option, and otherwise null.
+ * `stop()` cannot be an async function, because it returns a promise of its own making.
+ */
+export function rejectUnknownStopOptions(options: StopOptions | undefined): Promise<never> | null {
+  try {
+    checkUnknownOptions('stop', options, ['crashed']);
+    return null;
+  } catch (error) {
+    return Promise.reject(error);
+  }
 }

@@ -1,5 +1,5 @@
-// Programs often pass a larger configuration object than an API needs, so an unknown field is a warning
-// rather than an error.
+// An unknown option is an error, because ignoring one such as `ifVersion` can lose data. Members and discovered
+// peers are data, which may carry the application's own fields, so theirs cause only a warning.
 import { RaftError } from '../../core/errors.js';
 import type { Member } from '../../core/membership.js';
 import type { RaftWarning } from '../health/warnings.js';
@@ -8,28 +8,44 @@ const MAX_REPORTED = 100;
 const reported = new Set<string>();
 
 /**
- * Reports the fields that an API ignores, without repeating a report. It uses a process warning, because an
- * object has no listeners while it is being constructed. The fields' values are never shown.
+ * Rejects the options that an API does not have. A field that is undefined asks for nothing, and is ignored.
+ * The error never shows a value.
  *
- * @param owner the API that received the fields
- * @param unknown the fields that remain after the known options are removed
- * @param protective the names and values of the options that are dangerous to omit by accident, such as
- *   `ifTimestamp`
- * @throws RaftError `BAD_OPTION` for a likely misspelling of a protective option that is not set
+ * @param owner the API that received the options
+ * @param adviceFor returns a better remedy for an unknown name than the general one, if there is any
+ * @throws RaftError `BAD_OPTION`
  */
-export function checkUnknownOptions(owner: string, unknown: object, protective: object = {}): void {
-  const names = Object.keys(unknown);
-  if (names.length === 0) return;
-  for (const [option, value] of Object.entries(protective)) {
-    const typo = value === undefined ? names.find((name) => isMisspelling(name, option)) : undefined;
-    if (typo !== undefined)
-      throw new RaftError('BAD_OPTION', `${owner} has no option "${typo}"; did you mean "${option}"?`);
-  }
-  warnOfIgnoredOption(describe(owner, names));
+export function checkUnknownOptions(
+  owner: string,
+  options: object | null | undefined,
+  known: readonly string[],
+  adviceFor?: (name: string) => string | undefined,
+): void {
+  const [name] = unknownFields(options, known);
+  if (name === undefined) return;
+  const advice = adviceFor?.(name) ?? adviceFromNames(name, known);
+  throw new RaftError('BAD_OPTION', `${owner} has no option ${JSON.stringify(name)}; ${advice}`);
 }
 
-/** Emits the process warning `UNKNOWN_OPTION`, once for each message. */
-export function warnOfIgnoredOption(message: string): void {
+function unknownFields(given: object | null | undefined, known: readonly string[]): readonly string[] {
+  if (typeof given !== 'object' || given === null) return [];
+  return Object.keys(given).filter((name) => !known.includes(name) && Reflect.get(given, name) !== undefined);
+}
+
+function adviceFromNames(name: string, known: readonly string[]): string {
+  const intended = known.find((option) => isMisspelling(name, option));
+  if (intended !== undefined) return `did you mean "${intended}"?`;
+  return `remove it. ${known.length === 1 ? 'The only option is' : 'The options are'} ${known.join(', ')}`;
+}
+
+/**
+ * Emits the process warning `UNKNOWN_OPTION` if `data` has fields that raftbeat ignores, once for each message.
+ * The fields' values are never shown.
+ */
+export function warnOfUnknownFields(owner: string, data: object, known: readonly string[]): void {
+  const names = unknownFields(data, known);
+  if (names.length === 0) return;
+  const message = describe(owner, names);
   if (reported.has(message) || reported.size >= MAX_REPORTED) return;
   reported.add(message);
   const { process } = globalThis as { process?: { emitWarning?(message: string, options: object): void } };
@@ -40,8 +56,10 @@ export function warnOfIgnoredOption(message: string): void {
 
 /** Returns a warning if any member has fields that raftbeat ignores, such as a misspelled `priority`. */
 export function memberWarnings(members: readonly (string | Member)[]): readonly RaftWarning[] {
-  const names = new Set(members.flatMap((member) => (typeof member === 'string' ? [] : Object.keys(member))));
-  for (const known of ['ip', 'priority', 'observer']) names.delete(known);
+  const known = ['ip', 'priority', 'observer'];
+  const names = new Set(
+    members.flatMap((member) => (typeof member === 'string' ? [] : unknownFields(member, known))),
+  );
   if (names.size === 0) return [];
   const message = `${describe('members', [...names])}; a member has only ip, priority and observer`;
   return [{ code: 'UNKNOWN_OPTION', message }];

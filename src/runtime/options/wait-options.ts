@@ -1,9 +1,8 @@
 import type { WaitOptions } from '../jobs/types.js';
 import { checkUnknownOptions } from './unknown-options.js';
 
-/** Returns the signal among the options of `method`, and reports any other option. */
+/** Returns the signal among the options of `method`. @throws RaftError `BAD_OPTION` for any other option */
 export function signalOf(method: string, options: WaitOptions | undefined): AbortSignal | undefined {
-  const { signal, ...unknown } = options ?? {};
-  checkUnknownOptions(method, unknown);
-  return signal;
+  checkUnknownOptions(method, options, ['signal']);
+  return options?.signal;
 }

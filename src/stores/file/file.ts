@@ -6,7 +6,9 @@ import type { StoredState } from '../../core/outputs.js';
 import type { DataChanges } from '../../core/registry/datum.js';
 import { RegistryState } from '../../runtime/store/registry-state.js';
 import type { RaftStore, Stored } from '../../runtime/store/store.js';
+import type { StoredVoters, Voters } from '../../runtime/store/stored-voters.js';
 import { LockedPath } from '../locked-path.js';
+import { checkStorePath } from '../paths.js';
 import { checkOwner, stateOf } from '../stored-state.js';
 import { DataFiles, type DataOptions } from './data.js';
 import {
@@ -29,6 +31,9 @@ interface Opened {
   data: DataFiles | null;
   /** The state on disk as JSON; null if unknown. */
   saved: string | null;
+  /** The last state that was loaded or saved; null while the store is empty. */
+  state: StoredState | null;
+  voters: Voters;
 }
 
 /**
@@ -66,16 +71,27 @@ export class FileStore implements RaftStore {
    * @param path the state file, not a directory or a symbolic link. `open` creates missing parent
    *   directories. The store also uses `<path>.tmp` and names starting with `<path>.lock`, `<path>.tail.` or
    *   `<path>.base.`. On Windows, a colon in a name becomes `%3A`.
-   * @throws RaftError `BAD_OPTION` for an empty path or an invalid option
+   * @throws RaftError `BAD_OPTION` for an empty path or an invalid option, or outside development for a relative path
    */
   constructor(path: string, options: FileStoreOptions = {}) {
-    this.#compactAfterBytes = compactionThreshold(options);
+    this.#compactAfterBytes = compactionThreshold('FileStore', options);
+    checkStorePath('FileStore', 'file', path);
     this.#locked = new LockedPath(path);
   }
 
   /** The absolute path of the state file. */
   get path(): string {
     return this.#locked.path;
+  }
+
+  /** @internal */
+  get internalVoters(): StoredVoters {
+    const replace = (ids: Voters): Promise<void> =>
+      this.#locked.write(async (opened) => {
+        opened.voters = ids;
+        if (opened.state !== null) await this.#saveState(opened, opened.state);
+      });
+    return { ids: this.#locked.opened?.voters, replace };
   }
 
   /**
@@ -94,7 +110,13 @@ export class FileStore implements RaftStore {
       const content = await load(path, ip);
       const state = content === null ? null : stateOf(content);
       const options = { path, ip, user, compactAfterBytes: this.#compactAfterBytes };
-      const opened: Opened = { options, data: null, saved: JSON.stringify(state) };
+      const opened: Opened = {
+        options,
+        data: null,
+        saved: JSON.stringify(state),
+        state,
+        voters: content?.voters,
+      };
       if (content?.format === FORMATS.withData) opened.data = await DataFiles.load(options, checkLock);
       else await removeUnused(path, ip);
       return [opened, state && opened.data ? { ...state, data: await opened.data.copy() } : state];
@@ -143,10 +165,11 @@ export class FileStore implements RaftStore {
 
   async #saveState(opened: Opened, state: StoredState): Promise<void> {
     const format = opened.data === null ? FORMATS.withoutData : FORMATS.withData;
-    const text = encode({ format, ip: opened.options.ip, ...state });
+    const text = encode({ format, ip: opened.options.ip, ...state, voters: opened.voters });
     opened.saved = null;
     await replaceSmallFile(this.path, text, opened.options.user);
     opened.saved = JSON.stringify(state);
+    opened.state = state;
   }
 }
 

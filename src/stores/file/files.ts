@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOption, RaftError, textOf } from '../../core/errors.js';
 import { errorField } from '../../runtime/errors.js';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import { DIRECTORY_MODE, FILE_MODE, type FileUser } from '../permissions.js';
 import { syncFile } from './sync.js';
 
@@ -24,7 +25,9 @@ export interface FileStoreOptions {
 }
 
 /** @throws RaftError `BAD_OPTION` */
-export function compactionThreshold({ compactAfterBytes = 4 * 1024 * 1024 }: FileStoreOptions): number {
+export function compactionThreshold(owner: string, options: FileStoreOptions): number {
+  checkUnknownOptions(owner, options, ['compactAfterBytes']);
+  const { compactAfterBytes = 4 * 1024 * 1024 } = options;
   checkOption(
     'compactAfterBytes',
     compactAfterBytes >= 0,

@@ -1,9 +1,11 @@
 import { join } from 'node:path';
-import { assert, checkOption, type RaftError } from '../../core/errors.js';
+import { assert, type RaftError } from '../../core/errors.js';
 import type { StoredState } from '../../core/outputs.js';
 import type { GroupStore } from '../../host/group-store.js';
+import { isVoters, type StoredVoters, type Voters } from '../../runtime/store/stored-voters.js';
 import { isGroupName } from '../../wire/limits.js';
-import { isPath, LockedPath } from '../locked-path.js';
+import { LockedPath } from '../locked-path.js';
+import { checkStorePath } from '../paths.js';
 import type { FileUser } from '../permissions.js';
 import { isStoredState } from '../stored-state.js';
 import { AppendOnlyFile } from './append-only-file.js';
@@ -27,17 +29,23 @@ export class FileGroupStore implements GroupStore {
 
   /**
    * @param directory created by `open` if necessary; it may contain other files
-   * @throws RaftError `BAD_OPTION` for an empty path or an invalid option
+   * @throws RaftError `BAD_OPTION` for an empty path or an invalid option, or outside development for a relative path
    */
   constructor(directory: string, options: FileGroupStoreOptions = {}) {
-    checkOption('directory', isPath(directory), 'a directory path', directory);
-    this.#compactAfterBytes = compactionThreshold(options);
+    checkStorePath('FileGroupStore', 'directory', directory, 'directory');
+    this.#compactAfterBytes = compactionThreshold('FileGroupStore', options);
     this.#locked = new LockedPath(join(directory, 'groups'));
   }
 
   /** The absolute path of the log. */
   get path(): string {
     return this.#locked.path;
+  }
+
+  /** @internal */
+  get internalVoters(): StoredVoters {
+    const replace = (ids: Voters): Promise<void> => this.#locked.write((log) => log.replaceVoters(ids));
+    return { ids: this.#locked.opened?.voters, replace };
   }
 
   /**
@@ -106,9 +114,20 @@ class GroupLog {
   #file: AppendOnlyFile | null = null;
   #nextSequence = 1;
   #failure: unknown = null;
+  #voters: Voters;
 
   constructor(options: LogOptions) {
     this.#options = options;
+  }
+
+  get voters(): Voters {
+    return this.#voters;
+  }
+
+  /** Rewrites the log, because the voters are in its header. */
+  async replaceVoters(voters: Voters): Promise<void> {
+    this.#voters = voters;
+    await this.#compact();
   }
 
   /**
@@ -119,8 +138,10 @@ class GroupLog {
    * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH` or `STORE_TOO_NEW`, leaving the log unchanged
    */
   async load(): Promise<Map<string, StoredState>> {
-    const { states, nextSequence } = await readLog(this.#options.path, this.#options.ip);
+    const { states, nextSequence, voters } = await readLog(this.#options.path, this.#options.ip);
     this.#nextSequence = nextSequence;
+    // A host that has saved no group has never voted, so its former list does not matter.
+    this.#voters = states.size === 0 ? undefined : voters;
     for (const named of states) this.#newest.set(named[0], entryOf(named));
     await this.#compact();
     return states;
@@ -132,7 +153,7 @@ class GroupLog {
     await this.close();
     this.#file = await AppendOnlyFile.create(
       path,
-      linesOf(ip, this.#newest, this.#nextSequence),
+      linesOf(ip, this.#newest, { nextSequence: this.#nextSequence, voters: this.#voters }),
       user,
       checkLock,
     );
@@ -171,6 +192,8 @@ interface Header {
   /** The number of groups at the last compaction. */
   readonly groups: number;
   readonly nextSequence: number;
+  /** Earlier releases ignore this field, and drop it when they open the log. */
+  readonly voters?: Voters;
 }
 
 /** The on-disk form of a group's state. */
@@ -187,8 +210,12 @@ function entryOf([name, { term, voteFor, promisedMs, learner }]: readonly [strin
   return learner === undefined ? entry : [...entry, learner];
 }
 
-function* linesOf(ip: string, entries: ReadonlyMap<string, Entry>, nextSequence: number): Generator<Buffer> {
-  const header: Header = { groups: entries.size, nextSequence };
+function* linesOf(
+  ip: string,
+  entries: ReadonlyMap<string, Entry>,
+  fields: Omit<Header, 'groups'>,
+): Generator<Buffer> {
+  const header: Header = { groups: entries.size, ...fields };
   yield encodeHeader('groups', LIVE, ip, header);
   yield* encodeList(LIVE, entries.values());
 }
@@ -197,7 +224,7 @@ function* linesOf(ip: string, entries: ReadonlyMap<string, Entry>, nextSequence:
 async function readLog(
   path: string,
   ip: string,
-): Promise<{ readonly states: Map<string, StoredState>; readonly nextSequence: number }> {
+): Promise<Omit<Header, 'groups'> & { readonly states: Map<string, StoredState> }> {
   const states = new Map<string, StoredState>();
   const bytes = await readFileOrNull(path);
   if (bytes === null) return { states, nextSequence: 1 };
@@ -212,9 +239,10 @@ async function readLog(
     await reader.yieldIfDue();
   };
   const header = reader.header('groups', LIVE, ip) as Header;
+  if (!isVoters(header.voters)) throw reader.corrupt('a field has an invalid value');
   for (let sequence = 1; states.size < header.groups; sequence += 1)
     await read({ generation: LIVE, sequence });
   let { nextSequence } = header;
   for (; reader.hasMore(); nextSequence += 1) await read({ generation: SAVES, sequence: nextSequence });
-  return { states, nextSequence };
+  return { states, nextSequence, voters: header.voters };
 }

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { RaftError } from '../../core/errors.js';
 import type { StoredState } from '../../core/outputs.js';
+import { isVoters, type Voters } from '../../runtime/store/stored-voters.js';
 import { tryParseJson } from '../../wire/parse-json.js';
 import { isStoredState } from '../stored-state.js';
 import { checkFormat, corrupt } from './files.js';
@@ -16,6 +17,8 @@ const LAYOUT = /^\{"checksum":"([0-9a-f]{64})","content":(\{.*\})\}\n$/s;
 export interface Content extends StoredState {
   readonly format: number;
   readonly ip: string;
+  /** Earlier releases ignore this field, and drop it when they save. */
+  readonly voters?: Voters;
 }
 
 export function encode(content: Content): string {
@@ -35,7 +38,7 @@ export function decode(text: string, path: string): Content {
   if (sha256(payload) !== checksum) throw corrupt(path, 'checksum mismatch');
   const content = (tryParseJson(payload) ?? {}) as Partial<Content>;
   checkFormat(path, content.format, FORMATS.withData);
-  if (typeof content.ip !== 'string' || !isStoredState(content))
+  if (typeof content.ip !== 'string' || !isVoters(content.voters) || !isStoredState(content))
     throw corrupt(path, 'a field has an invalid value');
   return content as Content;
 }

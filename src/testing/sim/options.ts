@@ -53,3 +53,24 @@ export interface SimOptions {
   /** Whether the timeline lists each message. @default false */
   readonly traces?: boolean;
 }
+
+/** @internal */
+export const SIM_OPTION_NAMES: readonly (keyof SimOptions)[] = [
+  'seed',
+  'peers',
+  'observers',
+  'hours',
+  'leaderTimeoutMs',
+  'latencyMs',
+  'faults',
+  'schedule',
+  'nodes',
+  'groups',
+  'hosts',
+  'clockError',
+  'registry',
+  'releaseOnDisconnect',
+  'broadcasts',
+  'allowed',
+  'traces',
+];

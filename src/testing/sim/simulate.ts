@@ -1,6 +1,7 @@
 import { RaftHost } from '../../host/host.js';
 import { RaftNode } from '../../node/node.js';
 import { errorField } from '../../runtime/errors.js';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import type { Violation } from './checks.js';
 import { Clients, type DataReport } from './clients.js';
 import type { Fault } from './faults.js';
@@ -8,7 +9,7 @@ import { inject } from './inject.js';
 import { heal } from './liveness.js';
 import { Load } from './load.js';
 import { Operator } from './operator.js';
-import type { SimOptions } from './options.js';
+import { SIM_OPTION_NAMES, type SimOptions } from './options.js';
 import {
   type Cluster,
   describeCluster,
@@ -69,6 +70,7 @@ const LOAD_LEAD_TIMEOUTS = 3;
  * ```
  */
 export async function simulate(options: SimOptions): Promise<SimReport> {
+  checkUnknownOptions('simulate', options, SIM_OPTION_NAMES);
   const { seed, hours = 0.01, traces = false, clockError = CLOCK_DRIFT, nodes = RaftNode } = options;
   const cluster = drawCluster(options, clockError);
   const phases = Math.max(1, Math.round((hours * 3_600_000) / phaseMs(cluster)));

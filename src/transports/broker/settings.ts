@@ -30,16 +30,9 @@ export interface SigningSettings {
   readonly warnings: readonly RaftWarning[];
 }
 
-/** Reports the fields of `rest` that are not in `BusSecretOptions`. */
-export function checkOtherOptions(owner: string, rest: BusSecretOptions): void {
-  const {
-    secret: _secret,
-    authWindowMs: _window,
-    unsigned: _unsigned,
-    unauthenticated: _open,
-    ...unknown
-  } = rest;
-  checkUnknownOptions(owner, unknown);
+/** @throws RaftError `BAD_OPTION` for an option that is neither in `ownNames` nor in `BusSecretOptions` */
+export function checkBusOptionNames(owner: string, options: object, ownNames: readonly string[]): void {
+  checkUnknownOptions(owner, options, [...ownNames, 'secret', 'authWindowMs', 'unsigned', 'unauthenticated']);
 }
 
 /** Returns null if the bus may run without a secret, and has none. @throws RaftError `BAD_OPTION` */

@@ -44,13 +44,11 @@ export abstract class BaseHandler {
    * error becomes an error response.
    *
    * @param type the request path without the transport's prefix
-   * @param isShared whether the request came through the application's server, which may be public
    */
   protected abstract answer(
     req: IncomingMessage,
     res: ServerResponse,
     type: string,
-    isShared: boolean,
   ): HttpReply | null | Promise<HttpReply | null>;
 
   /** Whether the route `type` has its own defense against other sites. */
@@ -58,7 +56,7 @@ export abstract class BaseHandler {
     return false;
   }
 
-  async serve(req: IncomingMessage, res: ServerResponse, type: string, isShared: boolean): Promise<void> {
+  async serve(req: IncomingMessage, res: ServerResponse, type: string): Promise<void> {
     // A client that disconnects mid-request must not crash the process.
     req.on('error', ignore);
     res.on('error', ignore);
@@ -71,7 +69,7 @@ export abstract class BaseHandler {
       const isRead = req.method === 'GET' || req.method === 'HEAD';
       if (req.headers.origin !== undefined && !isRead && !this.acceptsBrowserPosts(type))
         throw new RaftError('UNAUTHORIZED', 'requests with an Origin header must use GET or HEAD');
-      const reply = await this.answer(req, res, type, isShared);
+      const reply = await this.answer(req, res, type);
       if (reply !== null) send(res, reply, this.signers.get(res));
     } catch (error) {
       this.#sendError(res, error);

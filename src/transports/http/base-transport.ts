@@ -83,9 +83,12 @@ export abstract class BaseHttpTransport implements Transport {
   /** @throws RaftError `BAD_OPTION` naming the option, or if there is no authentication outside development */
   constructor(options: HttpTransportOptions = {}) {
     checkMistakes(options);
-    validate(options);
+    validate(options, this.ownOptionNames);
     if (admitsAnyone(options))
-      refuseUnauthenticated(describeMissingAuthentication(this.supportsSecret), options.unauthenticated);
+      refuseUnauthenticated(
+        describeMissingAuthentication(options, this.supportsSecret),
+        options.unauthenticated,
+      );
     this.#options = options;
     this.path = options.path ?? '/raft';
     this.maxRequestBytes = options.bodyLimitBytes ?? BODY_LIMIT_BYTES;
@@ -96,6 +99,11 @@ export abstract class BaseHttpTransport implements Transport {
     return true;
   }
 
+  /** @internal The options that a subclass adds. */
+  protected get ownOptionNames(): readonly string[] {
+    return [];
+  }
+
   /**
    * Middleware that serves requests under `path` and passes all others to `next`, or returns 404 if
    * there is no `next`. The function is bound to the transport. Mount it before any body parser, rate limiter
@@ -104,9 +112,7 @@ export abstract class BaseHttpTransport implements Transport {
    * - Fastify: `transport.handler(request.raw, reply.raw, done)` in an `onRequest` hook
    * - `node:http`: `createServer(transport.handler)`
    */
-  readonly handler: RequestHandler = (req, res, next) => this.#route(req, res, next, true);
-
-  #route(req: IncomingMessage, res: ServerResponse, next: (() => void) | undefined, isShared: boolean): void {
+  readonly handler: RequestHandler = (req, res, next) => {
     const type = this.#typeOf(req);
     if (type === null) this.#running?.onOtherRequest?.(pathnameOf(req), res);
     if (type === null && next !== undefined) return void next();
@@ -119,8 +125,8 @@ export abstract class BaseHttpTransport implements Transport {
     } else if (this.#running === null) {
       closeAfter(res);
       send(res, jsonResponse(NOT_RUNNING));
-    } else void this.#running.inbound.serve(req, res, type, isShared);
-  }
+    } else void this.#running.inbound.serve(req, res, type);
+  };
 
   /** @internal Accepts upgrades at `{path}/link`. */
   protected readonly acceptLink: UpgradeHandler = (req, socket, head) => {
@@ -179,10 +185,7 @@ export abstract class BaseHttpTransport implements Transport {
     const onListening = (server: Server): void => this.#warnIfExposed(exposedAddressOfServer(server));
     const { maxHeaderSize } = parts;
     const owns = (req: IncomingMessage): boolean => this.#typeOf(req) !== null;
-    // The application may mount `this.handler` even though the transport has a server of its own.
-    const onOwnPort: RequestHandler = (req, res) => this.#route(req, res, undefined, false);
-    const handler = this.#options.server === undefined ? onOwnPort : this.handler;
-    const mounted = { path: this.path, owns, handler, upgrade, onListening, maxHeaderSize };
+    const mounted = { path: this.path, owns, handler: this.handler, upgrade, onListening, maxHeaderSize };
     const running = {
       ...parts,
       warn,

@@ -44,12 +44,22 @@ export function admitsAnyone(options: HttpTransportOptions): boolean {
   return isUnauthenticated(options) || (options.secret === undefined && !hasCa);
 }
 
+const SHARED_CERTIFICATES =
+  "pass an HTTPS server that has requestCert and your own ca as the server option. The tls option does not protect your application's server, and with only listen: false, the transport cannot see whether that server requires client certificates";
+
 /** Says why a transport cannot start without authentication, and how to add it. */
-export function describeMissingAuthentication(supportsSecret: boolean): string {
+export function describeMissingAuthentication(
+  { listen, server }: HttpTransportOptions,
+  supportsSecret: boolean,
+): string {
   const risk = 'so any client that reaches its port could act as a cluster member';
+  const certificates =
+    listen === false || server !== undefined
+      ? SHARED_CERTIFICATES
+      : 'require client certificates from your own CA, with tls.requestCert and tls.ca';
   return supportsSecret
-    ? `the transport has no secret, ${risk}. Set its secret option on every node to ${GOOD_SECRET}, or require client certificates from your own CA`
-    : `the Nacos protocol has no authentication, ${risk}. Between raftbeat nodes, require client certificates with tls.requestCert and tls.ca`;
+    ? `the transport has no secret, ${risk}. Set its secret option on every node to ${GOOD_SECRET}, or ${certificates}`
+    : `the Nacos protocol has no authentication, ${risk}. Between raftbeat nodes, ${certificates}`;
 }
 
 export function noAuthentication(address: string, supportsSecret: boolean): RaftWarning {

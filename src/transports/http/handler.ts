@@ -18,7 +18,7 @@ import {
 } from './wire.js';
 
 /**
- * The limit on concurrent `GET` requests, which may be unauthenticated but share a queue with peer
+ * The limit on concurrent `GET` requests, which are unauthenticated without a secret, but share a queue with peer
  * traffic.
  */
 const MAX_GETS = 100;
@@ -65,7 +65,6 @@ export class HttpHandler extends BaseHandler {
     req: IncomingMessage,
     res: ServerResponse,
     type: string,
-    isShared: boolean,
   ): HttpReply | Promise<HttpReply | null> {
     const { method = '' } = req;
     const page = this.#page !== null && Object.hasOwn(this.#page.methods, type) ? this.#page : null;
@@ -82,7 +81,7 @@ export class HttpHandler extends BaseHandler {
     if (type === LEADER_CHECK) return this.#checkLeader(req);
     // A peer's POST is verified with its body, and a page with a token checks that token.
     const hasOwnCheck = page === null ? method === 'POST' : this.#options.ui?.token !== null;
-    if (isShared && !hasOwnCheck) this.#authenticateRead(req, type);
+    if (!hasOwnCheck) this.#authenticateRead(req, type);
     if (page !== null) return page.answer(req, res, type);
     return method === 'POST' ? this.#post(req, res, type) : this.#get(req, type);
   }
@@ -109,8 +108,8 @@ export class HttpHandler extends BaseHandler {
   }
 
   /**
-   * Keeps the members' addresses and the names of jobs from the visitors of the application's server. A client
-   * certificate does not replace the secret, because that server may accept its customers' too.
+   * Keeps the members' addresses and the names of jobs from everyone else who reaches the port. A client
+   * certificate does not replace the secret, because a shared server may accept its customers' too.
    *
    * @throws RaftError `UNAUTHORIZED` if the node has a secret, and the request is not signed with it
    */
@@ -124,7 +123,7 @@ export class HttpHandler extends BaseHandler {
         : "give the transport's ui option a token";
       throw new RaftError(
         'UNAUTHORIZED',
-        `on a shared server, only ${path}/${LEADER_CHECK} is public; ${remedy}`,
+        `this node has a secret, so only ${path}/${LEADER_CHECK} is public; ${remedy}`,
       );
     }
     const verified = auth.verify(signableRead(`${path}/${type}`), String(header));

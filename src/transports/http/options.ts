@@ -2,7 +2,8 @@ import type { Server } from 'node:http';
 import { Server as TlsServer } from 'node:https';
 import type { SecureContextOptions } from 'node:tls';
 import { checkOption } from '../../core/errors.js';
-import { isSendableToken } from '../../observe/dashboard/token.js';
+import { GOOD_TOKEN, isSendableToken } from '../../observe/dashboard/token.js';
+import { refusePlaceholders } from '../../runtime/options/secret-mistakes.js';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import { AUTH_WINDOW_MS, checkSecretOptions, checkUnauthenticated, secretsOf } from '../shared/secret.js';
 import { HttpAuth } from './auth.js';
@@ -22,7 +23,7 @@ export interface HttpTransportOptions {
    * An existing server to share; it need not be listening yet. The transport wraps the server's `emit` to
    * intercept requests under `path`, and passes all other requests to your listeners. It never closes the
    * server. Keep the server's `keepAliveTimeout` (5 s by default) above `heartbeatMs`, so that connections
-   * stay open between heartbeats. With a `secret`, only `{path}/is-leader` answers without authentication.
+   * stay open between heartbeats.
    *
    * After `stop()`, requests under `path` reach your listeners with `Connection: close` set on the response, and
    * peers' upgrades are closed unless you answer within 1 s, so that `server.close()` can finish.
@@ -68,8 +69,7 @@ export interface HttpTransportOptions {
    * secret in the list. To rotate a secret without downtime, deploy `[old, new]`, then `[new, old]`, then
    * `[new]`, finishing each rollout before you begin the next.
    *
-   * On the transport's own port, the read-only `GET` endpoints need no secret, and reveal the members and the
-   * names of failing jobs. To protect them, or to encrypt traffic, use `tls` with `requestCert`.
+   * With a secret, only `{path}/is-leader` answers without authentication, on any port.
    *
    * @default none, which needs client certificates, `unauthenticated`, or `NODE_ENV` `development` or `test`
    */
@@ -96,8 +96,8 @@ export interface HttpTransportOptions {
 
   /**
    * Whether to serve the status page at `GET {path}/ui`. To restrict access, pass a `token` of at
-   * least 16 characters; clients then send it as `Authorization: Bearer ...` or `?token=...`. A shared
-   * server or a mounted handler with a `secret` serves the page only with a token.
+   * least 16 characters; clients then send it as `Authorization: Bearer ...` or `?token=...`. A transport
+   * with a `secret` serves the page only with a token.
    *
    * With a token, `errors: true` shows the errors of jobs, and `controls: true` lets clients run, pause and
    * resume schedules. `errors` defaults to `controls`. With controls, `?token=...` is not accepted.
@@ -216,19 +216,41 @@ function uiSettingsOf({
   return { token, errors: (errors ?? controls) === true, controls: controls === true };
 }
 
-/** Validates the transport options. @throws RaftError `BAD_OPTION` naming the option */
-export function validate(options: HttpTransportOptions): void {
-  const { path, listen, bind, secret, server, tls, address, ...others } = options;
-  const { unauthenticated, remoteOrders, ui, authWindowMs, bodyLimitBytes, ...unknown } = others;
-  const { host, port, ...unknownOfBind } = bind ?? {};
-  checkUnknownOptions('transport', unknown, { secret, tls, remoteOrders });
-  checkUnknownOptions('bind', unknownOfBind);
+const OPTION_NAMES: readonly (keyof HttpTransportOptions)[] = [
+  'path',
+  'server',
+  'listen',
+  'bind',
+  'address',
+  'secret',
+  'unauthenticated',
+  'remoteOrders',
+  'ui',
+  'authWindowMs',
+  'bodyLimitBytes',
+  'tls',
+];
+
+/**
+ * Validates the transport options.
+ *
+ * @param ownNames the further options of a subclass
+ * @throws RaftError `BAD_OPTION` naming the option
+ */
+export function validate(options: HttpTransportOptions, ownNames: readonly string[] = []): void {
+  const { path, listen, bind, secret, server, tls, address } = options;
+  const { unauthenticated, remoteOrders, ui, authWindowMs, bodyLimitBytes } = options;
+  const { host, port } = bind ?? {};
+  checkUnknownOptions('the transport', options, [...OPTION_NAMES, ...ownNames]);
+  checkUnknownOptions('bind', bind, ['host', 'port']);
+  if (typeof ui === 'object') checkUnknownOptions('ui', ui, ['token', 'errors', 'controls']);
   expect('path', path, isPath, "a path such as '/raft', without a trailing slash");
   expect('address', address, (it) => typeof it === 'function', 'a function');
   checkSecretOptions(secret, authWindowMs);
   checkUnauthenticated(unauthenticated);
   expect('remoteOrders', remoteOrders, (it) => typeof it === 'boolean', 'a boolean');
   expect('ui', ui, isUi, 'a boolean or { token }, where the token has at least 16 characters', false);
+  if (typeof ui === 'object') refusePlaceholders('ui.token', [ui.token], GOOD_TOKEN);
   if (typeof ui === 'object' && ui.controls === true)
     checkOption(
       'ui.token',

@@ -55,7 +55,7 @@ export class NacosTransport extends BaseHttpTransport {
 
   /** @throws RaftError `BAD_OPTION` naming the option */
   constructor(options: NacosTransportOptions = {}) {
-    if ('secret' in options)
+    if (Reflect.get(options, 'secret') !== undefined)
       throw new RaftError(
         'BAD_OPTION',
         'secret: not supported, because the Nacos protocol has no authentication',

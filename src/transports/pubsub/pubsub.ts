@@ -2,7 +2,7 @@
 
 import { checkOption } from '../../core/errors.js';
 import { BrokerBus } from '../broker/broker-bus.js';
-import { checkOtherOptions } from '../broker/settings.js';
+import { checkBusOptionNames } from '../broker/settings.js';
 import { BusTransport } from '../bus/bus.js';
 import type { PubSubTransportOptions } from './options.js';
 import { TopicBroker } from './topic-broker.js';
@@ -40,8 +40,8 @@ const MIN_MESSAGE_BYTES = 4_000;
 export class PubSubTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
   constructor(options: PubSubTransportOptions) {
-    const { publish, subscribe, maxMessageBytes, ...rest } = options ?? {};
-    checkOtherOptions('PubSubTransport', rest);
+    const { publish, subscribe, maxMessageBytes } = options ?? {};
+    checkBusOptionNames('PubSubTransport', options, ['publish', 'subscribe', 'maxMessageBytes']);
     checkOption('publish', typeof publish === 'function', 'a function that publishes a string');
     checkOption('subscribe', typeof subscribe === 'function', 'a function that subscribes to the topic');
     const isLimit =

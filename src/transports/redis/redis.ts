@@ -11,7 +11,7 @@ import {
 } from '../broker/broker.js';
 import { BrokerBus } from '../broker/broker-bus.js';
 import type { BusSecretOptions } from '../broker/options.js';
-import { checkOtherOptions } from '../broker/settings.js';
+import { checkBusOptionNames } from '../broker/settings.js';
 import { BusTransport } from '../bus/bus.js';
 import type { BusMessage } from '../bus/bus-message.js';
 import type { RedisTransportClient, RedisTransportSubscriber } from './clients.js';
@@ -78,8 +78,8 @@ export interface RedisTransportOptions extends BusSecretOptions {
 export class RedisTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
   constructor(options: RedisTransportOptions) {
-    const { client, subscriber, channel = 'raftbeat', ...rest } = options;
-    checkOtherOptions('RedisTransport', rest);
+    const { client, subscriber, channel = 'raftbeat' } = options;
+    checkBusOptionNames('RedisTransport', options, ['client', 'subscriber', 'channel']);
     checkOption('client', typeof client?.publish === 'function', 'an ioredis client');
     const isOther = typeof subscriber?.subscribe === 'function' && (subscriber as unknown) !== client;
     checkOption('subscriber', isOther, 'a separate ioredis client, such as client.duplicate()');

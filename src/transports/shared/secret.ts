@@ -1,12 +1,10 @@
 // The rules for secrets and signed timestamps, which are the same over HTTP and on a bus.
 import { checkOption } from '../../core/errors.js';
 import { refuseOutsideDevelopment } from '../../runtime/development.js';
+import { refusePlaceholders } from '../../runtime/options/secret-mistakes.js';
 
 export const AUTH_WINDOW_MS = 30_000;
 const MIN_SECRET_LENGTH = 16;
-
-/** `${NAME}`, `$(command)`, or their other spellings in a shell. `docker run --env-file` keeps the quotes too. */
-const UNEXPANDED = /^\s*["']?(?:\$\{[^}]+\}+|\$\(.+\)|`.+`|\$[A-Z]+(?:_[A-Z\d]+)+)["']?\s*$/;
 
 /** How to make a secret, as the end of a sentence. */
 export const GOOD_SECRET =
@@ -21,22 +19,9 @@ export function checkSecretOptions(secret: Secret | undefined, authWindowMs: num
     secret === undefined || isSecret(secret),
     `a string of at least ${MIN_SECRET_LENGTH} characters, or a non-empty list of such strings`,
   );
-  if (secret !== undefined) refuseUnexpanded('secret', secretsOf(secret));
+  if (secret !== undefined) refusePlaceholders('secret', secretsOf(secret), `Give every node ${GOOD_SECRET}`);
   const isWindow = authWindowMs === undefined || (Number.isSafeInteger(authWindowMs) && authWindowMs > 0);
   checkOption('authWindowMs', isWindow, 'a positive integer', authWindowMs);
-}
-
-/**
- * Every secret of a list counts, because a node accepts each of them.
- *
- * @param name the option or variable that `secrets` came from
- * @throws RaftError `BAD_OPTION` outside development, without the secret
- */
-export function refuseUnexpanded(name: string, secrets: readonly string[]): void {
-  if (!secrets.some((secret) => UNEXPANDED.test(secret))) return;
-  refuseOutsideDevelopment(
-    `${name} holds the text of a variable or command that no shell has expanded, so anyone can guess it. Give every node ${GOOD_SECRET}`,
-  );
 }
 
 /**
@@ -45,16 +30,16 @@ export function refuseUnexpanded(name: string, secrets: readonly string[]): void
  *
  * @param problem what is missing and how to add it, in the caller's terms
  * @param unauthenticated whether the user has chosen to run without authentication
- * @param optOut how the user makes that choice
  * @throws RaftError `BAD_OPTION` outside development
  */
-export function refuseUnauthenticated(
-  problem: string,
-  unauthenticated: boolean | undefined,
-  optOut = 'unauthenticated: true',
-): void {
+export function refuseUnauthenticated(problem: string, unauthenticated: boolean | undefined): void {
   if (unauthenticated === true) return;
-  refuseOutsideDevelopment(`${problem}. If something else keeps out every other client, pass ${optOut}`);
+  refuseOutsideDevelopment(withOptOut(problem, 'unauthenticated: true'));
+}
+
+/** Adds how the user chooses to run without authentication to a description of what is missing. */
+export function withOptOut(problem: string, optOut: string): string {
+  return `${problem}. If something else keeps out every other client, pass ${optOut}`;
 }
 
 /** @throws RaftError `BAD_OPTION`, because the string 'false' from a variable must not be taken for a choice */

@@ -67,10 +67,16 @@ export class WebSocketTransport extends BaseHttpTransport {
   };
 
   /** @throws RaftError `BAD_OPTION` naming the option */
-  constructor({ pingMs = 1_000, ...options }: WebSocketTransportOptions = {}) {
+  constructor(options: WebSocketTransportOptions = {}) {
     super(options);
+    const { pingMs = 1_000 } = options;
     checkOption('pingMs', Number.isSafeInteger(pingMs) && pingMs >= 10, 'an integer of at least 10', pingMs);
     this.#pingMs = Math.min(pingMs, MAX_MS);
+  }
+
+  /** @internal */
+  protected override get ownOptionNames(): readonly string[] {
+    return ['pingMs'];
   }
 
   /** @internal */

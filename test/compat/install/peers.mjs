@@ -1,6 +1,7 @@
 // Exercises each optional peer dependency: a cluster replicates a write over WebSocket into LMDB, runs a
 // schedule and exports metrics, a MySQL record reports an outage, and a NestJS application runs a job.
 import assert from 'node:assert/strict';
+import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
@@ -28,7 +29,7 @@ const nodes = members.map(
       registry: true,
       preset,
       transport: new WebSocketTransport({ secret: 'shared by all of them' }),
-      store: new LmdbStore(`./data/${ip}`),
+      store: new LmdbStore(resolve('data', ip)),
     }),
 );
 const warnings = [];
@@ -62,7 +63,7 @@ exportToOpenTelemetry(nodes[0]);
 assert.equal(observed.get('raftbeat.term'), nodes[0].term);
 
 await Promise.all(nodes.map((node) => node.stop()));
-const store = new LmdbStore(`./data/${members[1]}`);
+const store = new LmdbStore(resolve('data', members[1]));
 const { base, tail } = (await store.open(members[1])).data;
 assert.match(JSON.stringify([...base.datums.values(), ...tail]), /second/);
 await store.close();

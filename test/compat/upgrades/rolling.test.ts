@@ -52,7 +52,9 @@ async function kill(ip: string): Promise<void> {
  */
 async function agreed(dist: string): Promise<void> {
   const asks = async (): Promise<boolean> => {
-    await using run = new Run([join(dist, 'cli/main.js'), 'state', ...ips]);
+    await using run = new Run([join(dist, 'cli/main.js'), 'state', ...ips], {
+      RAFTBEAT_SECRET: 'shared by both versions',
+    });
     return (await run.ends()) === 0;
   };
   await until(asks, () => 'an agreed leader');

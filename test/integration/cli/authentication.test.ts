@@ -57,7 +57,7 @@ test('every command signs its reads of a shared server', async () => {
 test('state says why a shared server rejects it', async () => {
   const leader = await sharedCluster();
   expect(await raftbeat(['state', leader], DEPLOYED)).toMatchObject({
-    code: 1,
+    code: 2,
     stderr: expect.stringContaining('set RAFTBEAT_SECRET or pass --secret-file'),
   });
   expect(
@@ -68,10 +68,25 @@ test('state says why a shared server rejects it', async () => {
   });
 });
 
-test("state reads a node's own port without opening the secret file", async () => {
+test("without the secret, a command that reads a node's own port exits with 2, which ends a loop", async () => {
   const { leader } = await cluster({ secret: SECRET });
+  const commands = [
+    ['state'],
+    ['state', '--voters', '--strict'],
+    ['members', '--list'],
+    ['members', '--remove', 'b'],
+    ['resign'],
+  ];
+  for (const command of commands)
+    expect(await raftbeat([...command, leader.ip], DEPLOYED)).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('RAFTBEAT_SECRET'),
+    });
   const env = { ...DEPLOYED, RAFTBEAT_SECRET_FILE: pathOf('missing') };
-  expect(await raftbeat(['state', leader.ip, '--local'], env)).toMatchObject({ code: 0 });
+  expect(await raftbeat(['state', leader.ip], env)).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('RAFTBEAT_SECRET_FILE'),
+  });
 });
 
 test('admin commands reach an unauthenticated cluster', async () => {
@@ -98,7 +113,13 @@ test('a witness needs a real secret or --unauthenticated, before it writes anyth
   });
   expect(await raftbeat(args, { ...DEPLOYED, RAFTBEAT_SECRET: '$(openssl rand -hex 32)' })).toMatchObject({
     code: 2,
-    stderr: expect.stringContaining('no shell has expanded'),
+    stderr: expect.stringContaining('so anyone can guess it'),
+  });
+  expect(await raftbeat([...args.slice(0, -1), 'witness-data'], DEPLOYED)).toMatchObject({
+    code: 2,
+    stderr: expect.stringMatching(
+      /RAFTBEAT_SECRET.*--data must be an absolute path outside the release folder/,
+    ),
   });
   expect(existsSync(data)).toBe(false);
   await using voter = new Run([BIN, ...args, '--unauthenticated'], DEPLOYED);

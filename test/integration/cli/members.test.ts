@@ -27,7 +27,7 @@ test('`raftbeat members` can contact any member to add, promote or remove a node
     stderr: '',
   });
   expect(memberEntry()).toMatchObject({ observer: true });
-  expect((await raftbeat(['state', ip])).stdout).toContain(' OBSERVER ');
+  expect((await raftbeat(['state', ip], WITH_SECRET)).stdout).toContain(' OBSERVER ');
 
   await until(
     async () => (await change('--promote', ip, '--json')).stdout === `{"promote":"${ip}"}\n`,
@@ -40,7 +40,13 @@ test('`raftbeat members` can contact any member to add, promote or remove a node
 });
 
 test.each([
-  ['if the secret is not given', { secret: SECRET }, true, {}, 'not signed with the secret'],
+  [
+    'if the secret is wrong',
+    { secret: `${SECRET}!` },
+    true,
+    WITH_SECRET,
+    "not signed with this node's secret",
+  ],
   ['if the cluster has no secret', {}, true, {}, 'remoteOrders: true'],
   ['if the cluster has no registry', { secret: SECRET }, false, WITH_SECRET, 'registry option'],
   ['if the named node is not a member', { secret: SECRET }, true, WITH_SECRET, '"nobody:1" is not a member'],

@@ -39,12 +39,11 @@ test('`raftbeat resign` supports --to, --secret-file and --json', async () => {
 });
 
 test.each([
-  ['without the secret', { secret: SECRET }, {}, 'not signed with the secret'],
   [
     'with the wrong secret',
     { secret: SECRET },
     { RAFTBEAT_SECRET: 'another secret of some length' },
-    'is not signed with the secret',
+    "is not signed with this node's secret",
   ],
   ['if the cluster has no secret', {}, {}, 'remoteOrders: true'],
 ])('`raftbeat resign` is rejected %s, and the leader is unchanged', async (_, options, env, why) => {

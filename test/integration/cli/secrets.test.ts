@@ -64,13 +64,13 @@ test.each([
       };
     };
     const leader = () => [...nodes.values()].find((node) => node.isLeader())?.ip ?? '';
-    const gate = () =>
+    const gate = (RAFTBEAT_SECRET: string) =>
       expect
-        .poll(() => raftbeat(['state', '--voters', ...ips]), { interval: 250 })
+        .poll(() => raftbeat(['state', '--voters', ...ips], { RAFTBEAT_SECRET }), { interval: 250 })
         .toMatchObject({ code: 0 });
     const deploys = members.map(({ ip, priority }) => (priority === 0 ? witness(ip, ips) : server(ip)));
     const stops = await Promise.all(deploys.map((deploy) => deploy([OLD])));
-    await gate();
+    await gate(OLD);
 
     for (const secret of [[OLD, NEW], [NEW, OLD], [NEW]]) {
       for (const [at, deploy] of deploys.entries()) {
@@ -78,7 +78,8 @@ test.each([
         // The other two nodes must form a quorum, even when their lists of secrets differ.
         await expect.poll(leader).not.toBe('');
         stops[at] = await deploy(secret);
-        await gate();
+        // In each deploy, every node accepts the secret that signs.
+        await gate(secret[0]!);
       }
       const checks = await Promise.all(ips.map((ip) => send(ip, '/raft/is-leader')));
       expect(checks.map(({ status }) => status)).toEqual(ips.map((ip) => (ip === leader() ? 200 : 503)));

@@ -44,7 +44,7 @@ test('the service listens on all interfaces even on a system without IPv6', asyn
     await startInstances('deployment/service.ts', 1, env),
     /running the job/,
   );
-  expect((await fetch(`http://${ip}/raft/peer`)).status).toBe(200);
+  expect((await fetch(`http://${ip}/raft/is-leader`)).status).toBe(200);
 });
 
 test('the StatefulSet gives each pod its own address and a durable store, in any namespace', () => {

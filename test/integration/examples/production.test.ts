@@ -126,9 +126,12 @@ test('the service exits if it is deployed without its settings', async () => {
 });
 
 test('the service for systemd rejects a relative path for its store', async () => {
-  await using run = runExample('deployment/service-with-discovery.ts', [], { STORE: 'raft' });
+  await using run = runExample('deployment/service-with-discovery.ts', [], {
+    STORE: 'raft',
+    NODE_ENV: undefined,
+  });
   expect(await run.ends(), run.output).toBe(1);
-  expect(run.stderr).toContain('STORE must be an absolute path');
+  expect(run.stderr).toContain('must be an absolute path outside the release folder');
 });
 
 test('no deployment file asks for development, or goes untested', () => {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { HttpTransport } from 'raftbeat/http';
 import { afterEach, describe, expect, test } from 'vitest';
-import { AUTH_HEADER, HttpAuth } from '../../../src/transports/http/auth.js';
+import { AUTH_HEADER, HttpAuth, signableRead } from '../../../src/transports/http/auth.js';
 import { heapBytes } from '../../support/heap.js';
 import { freeAddress } from '../../support/ports.js';
 import { startNodeUnderTest } from '../security/node-under-test.js';
@@ -64,7 +64,10 @@ function expectAcceptable({ status, head, body }: RawResponse): void {
 }
 
 async function expectServed(ip: string): Promise<void> {
-  const answer = await exchange(ip, [`GET /raft/peer HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n`]);
+  // A node without a secret ignores the signature.
+  const { header } = new HttpAuth(SECRET, 30_000).sign(signableRead('/raft/peer'));
+  const head = `GET /raft/peer HTTP/1.1\r\nhost: x\r\n${AUTH_HEADER}: ${header}\r\nconnection: close\r\n\r\n`;
+  const answer = await exchange(ip, [head]);
   expect(responses(answer.text)).toMatchObject([{ status: 200 }]);
 }
 

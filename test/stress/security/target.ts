@@ -53,7 +53,8 @@ const ip = await freeAddress();
 const shared = {
   ip,
   members: [ip, 'm:1', 'n:1'],
-  transport: new TRANSPORTS[name](),
+  // With a secret, the node would reject the inputs before the work that is measured.
+  transport: new TRANSPORTS[name]({ unauthenticated: true }),
   leaderTimeoutMs: 3_600_000,
 };
 const data = name === 'nacos' ? ({ rules: 'nacos', nacosDatums } as const) : { registry: true };

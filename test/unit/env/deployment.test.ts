@@ -5,9 +5,10 @@ import { type EnvOptions, fromEnv } from 'raftbeat/env';
 import { FileStore } from 'raftbeat/file';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
+import { thrownBy } from '../../support/core/helpers.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
-const LAST = /\. For local development, set NODE_ENV=development$/;
+const LAST = /\. For local development, set NODE_ENV=development in the command[^.]*$/;
 
 /** The working directory. */
 let release: string;
@@ -37,27 +38,20 @@ async function run(directory: string | undefined, options: EnvOptions = {}) {
   vi.stubEnv('RAFTBEAT_DATA_DIR', directory);
   const transport = new MemoryNetwork().transport();
   const listen = vi.spyOn(transport, 'start');
-  const raft = fromEnv({
-    ip: 'a:1',
-    members: ['a:1', 'b:1', 'c:1'],
-    transport,
-    stopOnSignals: false,
-    ...options,
-  });
   const warnings: string[] = [];
-  raft.on('warning', ({ code }) => warnings.push(code));
   const files = () => readdirSync(release, { recursive: true });
   const before = files();
   try {
+    const members = ['a:1', 'b:1', 'c:1'];
+    await using raft = fromEnv({ ip: 'a:1', members, transport, stopOnSignals: false, ...options });
+    raft.on('warning', ({ code }) => warnings.push(code));
     await raft.start();
+    return { term: raft.term, warnings };
   } catch (error) {
     expect(error).toMatchObject({ code: 'BAD_OPTION', message: expect.stringMatching(LAST) });
     expect([files(), listen.mock.calls]).toEqual([before, []]);
     return (error as Error).message;
   }
-  const { term } = raft;
-  await raft.stop();
-  return { term, warnings };
 }
 
 const NEW = { term: 0, warnings: ['EMPTY_STORE'] };
@@ -74,7 +68,9 @@ describe.each([undefined, 'production', 'staging'])('with NODE_ENV=%s', (name) =
     [undefined, { ip: 'laptop' }],
   ])('the member list %j is refused (options: %j)', (list, options) => {
     vi.stubEnv('RAFTBEAT_MEMBERS', list);
-    expect(() => fromEnv(options)).toThrow(/^RAFTBEAT_MEMBERS is required.*"local".*NODE_ENV=development$/);
+    expect(() => fromEnv(options)).toThrow(
+      /\(1\) RAFTBEAT_MEMBERS is required.*"local".*NODE_ENV=development in the command[^.]*$/,
+    );
   });
 
   test('RAFTBEAT_MEMBERS=local leads without a port or a secret, and keeps the store of a development node', async () => {
@@ -93,16 +89,20 @@ describe.each([undefined, 'production', 'staging'])('with NODE_ENV=%s', (name) =
     async (directory) => {
       const message = await run(directory);
       expect(message).toMatch(
-        /^RAFTBEAT_DATA_DIR must be an absolute path.*the directory that has this node's store/,
+        /^RAFTBEAT_DATA_DIR must be an absolute path outside the release folder, such as \/var/,
       );
-      expect(message).toContain(`"${join(release, directory || '.raftbeat')}" has no store for "a:1"`);
+      expect(message).not.toContain(release);
       expect(message).not.toMatch(/move|pm2/);
     },
   );
 
-  test.each([undefined, 'data'])('a node finds its store in the directory %j', async (directory) => {
+  test.each([undefined, 'data'])('a store in the directory %j is refused, and named', async (directory) => {
+    const absolute = join(release, directory ?? '.raftbeat');
     await leaveStore(directory ?? '.raftbeat', 'a:1');
-    expect(await run(directory)).toEqual(FOUND);
+    const message = await run(directory);
+    expect(message).toMatch(/^RAFTBEAT_DATA_DIR must be an absolute path outside.*never overwrite a store/);
+    expect(message).toContain(`There is a store at "${absolute}"`);
+    expect(await run(absolute)).toEqual(FOUND);
   });
 
   test('a store is created in an absolute directory', async () => {
@@ -150,11 +150,6 @@ describe('outside development', () => {
     expect(await run(data)).toEqual(FOUND);
   });
 
-  test('a changed port is named even in a relative directory', async () => {
-    await leaveStore('.raftbeat', 'a:2');
-    expect(await run(undefined)).toContain('not members: "a:2"');
-  });
-
   test('copies, unfinished writes and unrelated files do not count as stores', async () => {
     await leaveStore('data', 'other:1');
     copyFileSync(join(data, 'raft-other_1'), join(data, 'raft-other_1.tmp'));
@@ -171,8 +166,46 @@ describe('outside development', () => {
     );
   });
 
-  test("the caller's own store may have a relative path", async () => {
-    expect(await run(undefined, { store: new FileStore('store') })).toEqual(NEW);
+  test("the caller's own store needs no data directory", async () => {
+    expect(await run(undefined, { store: new FileStore(join(release, 'store')) })).toEqual(NEW);
+  });
+
+  const LIST = '127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003';
+
+  test.each<[Record<string, string>, readonly RegExp[]]>([
+    [
+      {},
+      [
+        /^RAFTBEAT_MEMBERS is required.*RAFTBEAT_ADDRESS/,
+        /^RAFTBEAT_SECRET is required unless/,
+        /^RAFTBEAT_DATA_DIR/,
+      ],
+    ],
+    [
+      { RAFTBEAT_MEMBERS: LIST },
+      [/set RAFTBEAT_ADDRESS/, /^RAFTBEAT_SECRET is required,/, /^RAFTBEAT_DATA_DIR/],
+    ],
+    [
+      { RAFTBEAT_MEMBERS: '127.0.0.1:7001', RAFTBEAT_SECRET: 'short' },
+      [/^RAFTBEAT_SECRET: expected/, /^RAFTBEAT_DATA_DIR/],
+    ],
+    [
+      { RAFTBEAT_MEMBERS: '127.0.0.1:7001', RAFTBEAT_SECRET: '%RAFTBEAT_SECRET%' },
+      [/^RAFTBEAT_SECRET holds/, /^RAFTBEAT_DATA_DIR/],
+    ],
+    [{ RAFTBEAT_MEMBERS: 'local' }, [/^RAFTBEAT_DATA_DIR/]],
+  ])('with only %j, one error names everything that is missing', (variables, problems) => {
+    for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+    const parts = thrownBy(() => fromEnv()).message.split(/\(\d\) /);
+    expect(parts.slice(-problems.length)).toEqual(problems.map((problem) => expect.stringMatching(problem)));
+    expect(parts).toHaveLength(problems.length === 1 ? 1 : problems.length + 1);
+  });
+
+  test('an invalid variable alone gets no advice about development, where it is invalid too', () => {
+    vi.stubEnv('RAFTBEAT_MEMBERS', '127.0.0.1:7001')
+      .stubEnv('RAFTBEAT_SECRET', 'short')
+      .stubEnv('RAFTBEAT_DATA_DIR', data);
+    expect(() => fromEnv()).toThrow(/^RAFTBEAT_SECRET: expected a secret of at least 16 characters$/);
   });
 
   test('a path that cannot be read is reported as a failure of the store', async () => {

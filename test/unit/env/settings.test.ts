@@ -164,7 +164,7 @@ test('a node needs RAFTBEAT_ADDRESS to join a running cluster that has the regis
 
 test('with the registry enabled, a node joins a running cluster as an observer if the member list is []', () => {
   vi.stubEnv('NODE_ENV', 'production');
-  const env = { ...CLUSTER, RAFTBEAT_MEMBERS: '[]' };
+  const env = { ...CLUSTER, RAFTBEAT_MEMBERS: '[]', RAFTBEAT_DATA_DIR: '/var/lib/billing' };
   expect(read(env, { registry: true }).members).toEqual([{ ip: 'b:1', observer: true }]);
 });
 

@@ -64,7 +64,7 @@ describe('under pm2, start()', () => {
     const worker = await startWorker(error, 2);
     expect(worker.warnings.at(-1)?.code).toBe('START_DELAYED');
     expect([await worker.retryAt(100), await worker.retryAt(200)]).toEqual(['waiting', 'started']);
-    const message = `^waiting up to 60 s .*${error.message}.*NODE_APP_INSTANCE \\(2\\).*its own RAFTBEAT_ADDRESS$`;
+    const message = `^waiting up to 60 s .*${error.message}.*pm2 reload.*a list in RAFTBEAT_MEMBERS, or replicas$`;
     expect(worker.warnings.filter(({ code }) => code === 'START_DELAYED')).toEqual([
       { code: 'START_DELAYED', message: expect.stringMatching(message) },
     ]);

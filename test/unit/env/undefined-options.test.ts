@@ -173,8 +173,9 @@ test.each(['requestCert', 'rejectUnauthorized', 'servername', 'pfx'])(
   },
 );
 
-test.each(LIMITS)('registry.%s: undefined is rejected by name', (name) => {
-  expect(() => new RaftNode({ ip: 'a', registry: { [name]: undefined } })).toThrow(`registry.${name}: `);
+test.each(LIMITS)('registry.%s: undefined keeps the default', (name) => {
+  const limitsOf = (registry: object) => resolveOptions({ ip: 'a', registry }).registry;
+  expect(limitsOf({ [name]: undefined })).toEqual(limitsOf({}));
 });
 
 test("bind: {} listens on the node's address", async () => {

@@ -92,8 +92,8 @@ test.each([RaftbeatModule.forRoot(), RaftbeatModule])(
 );
 
 test.each<[object, RegExp]>([
-  [{ registry: true }, /no option "registry". Set node options in elector/],
-  [{ schedule: {} }, /Did you mean "schedules"/],
+  [{ registry: true }, /no option "registry"; set node options in elector/],
+  [{ schedule: {} }, /did you mean "schedules"/],
   [{ schedules: { utcOffset: 1 } }, /schedules has no option "utcOffset"/],
   [{ enabled: 'false' }, /enabled: expected a boolean/],
   [{ elector: {} }, /elector: expected a function, such as/],

@@ -402,11 +402,11 @@ describe('option validation', () => {
     expect(optionError({ ip: IP, members: [IP, 'b:1'] }).message).toMatch(/^transport\b/);
   });
 
-  test.each(['ips', 'leaderTimeout', 'heartbeat', 'Members', 'revision', 'toString'])(
+  test.each(['peers', 'revision', 'toString'])(
     'rejects the unknown option %s and lists the valid ones',
     (name) => {
       const { message } = optionError({ ip: IP, [name]: 5 });
-      expect(message).toContain(`${name}: there is no such option`);
+      expect(message).toContain(`RaftNode has no option "${name}"`);
       for (const known of [
         ...TIMES,
         'ip',
@@ -424,8 +424,13 @@ describe('option validation', () => {
     },
   );
 
-  test('rejects an unknown option even if its value is undefined', () => {
-    expect(optionError({ ip: IP, leaderTimeout: undefined }).message).toContain('leaderTimeout');
+  test.each([
+    ['ips', 'ip'],
+    ['leaderTimeout', 'leaderTimeoutMs'],
+    ['heartbeat', 'heartbeatMs'],
+    ['Members', 'members'],
+  ])('rejects %s and suggests %s', (name, intended) => {
+    expect(optionError({ ip: IP, [name]: 5 }).message).toContain(`did you mean "${intended}"?`);
   });
 });
 
@@ -494,7 +499,9 @@ describe('the registry option', () => {
   });
 
   test('rejects a limit with an unknown name', () => {
-    expect(optionError({ ip: IP, registry: { maxKeys: 1 } }).message).toMatch(/^registry\.maxKeys/);
+    expect(optionError({ ip: IP, registry: { maxKeys: 1 } }).message).toMatch(
+      /^registry has no option "maxKeys"/,
+    );
   });
 
   test.each([null, 1, 'true', () => {}])('must be a boolean or an object of limits, not %s', (registry) => {

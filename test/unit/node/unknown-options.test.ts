@@ -1,9 +1,13 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Discovery } from '../../../src/discovery/discovery.js';
-import { checkFound } from '../../../src/discovery/find.js';
+import { byAddress, bySrv, checkFound } from '../../../src/discovery/find.js';
+import { fromEnv } from '../../../src/env/index.js';
 import { RaftHost } from '../../../src/host/host.js';
 import { RaftNode } from '../../../src/node/node.js';
+import { dashboard } from '../../../src/observe/dashboard.js';
 import { Replica } from '../../../src/replicas/replica.js';
+import { FileGroupStore, FileStore } from '../../../src/stores/file/file.js';
+import { checkLinearizable, simulate } from '../../../src/testing/index.js';
 import { MemoryRecord } from '../../../src/testing/memory-record.js';
 import { BroadcastTransport } from '../../../src/transports/broadcast.js';
 import { ClusterTransport } from '../../../src/transports/cluster.js';
@@ -11,8 +15,10 @@ import { HttpTransport } from '../../../src/transports/http/http.js';
 import { settingsOf } from '../../../src/transports/http/options.js';
 import { NacosTransport } from '../../../src/transports/nacos/nacos.js';
 import { NatsTransport } from '../../../src/transports/nats.js';
+import { PubSubTransport } from '../../../src/transports/pubsub/pubsub.js';
 import { RedisTransport } from '../../../src/transports/redis/redis.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
+import { rejection } from '../../support/transports/http.js';
 import { World } from '../../support/virtual/time.js';
 
 const SECRET = 'a secret of some length';
@@ -33,41 +39,82 @@ async function registry() {
   return node;
 }
 
+const transport = (extra: object) => ({ publish() {}, subscribe: () => () => {}, ...extra });
+const replica = () => new Replica({ record: new MemoryRecord() });
+
 test.each<[string, (extra: object) => unknown]>([
+  ['RaftNode', (extra) => new RaftNode({ ip: 'a', ...extra })],
+  ['registry', (extra) => new RaftNode({ ip: 'a', registry: extra })],
+  ['RaftHost', (extra) => new RaftHost({ ip: 'a', ...extra })],
+  ['group', (extra) => new RaftHost({ ip: 'a' }).group('g', extra)],
+  ['Replica', (extra) => new Replica({ record: new MemoryRecord(), ...extra })],
+  ['fromEnv', (extra) => fromEnv(extra)],
   ['HttpTransport', (extra) => new HttpTransport(extra)],
   ['bind', (extra) => new HttpTransport({ bind: extra })],
-  ['WebSocketTransport', (extra) => new WebSocketTransport(extra)],
+  ['ui', (extra) => new HttpTransport({ ui: { token: SECRET, ...extra } })],
+  ['WebSocketTransport', (extra) => new WebSocketTransport({ pingMs: 500, ...extra })],
   ['NacosTransport', (extra) => new NacosTransport(extra)],
   ['NatsTransport', (extra) => new NatsTransport({ connection: client, ...extra })],
   ['RedisTransport', (extra) => new RedisTransport({ client, subscriber: new Proxy(client, {}), ...extra })],
+  ['PubSubTransport', (extra) => new PubSubTransport(transport(extra))],
   ['BroadcastTransport', (extra) => new BroadcastTransport(extra)],
   ['ClusterTransport', (extra) => new ClusterTransport({ port: client, ...extra })],
+  ['FileStore', (extra) => new FileStore('raft', extra)],
+  ['FileGroupStore', (extra) => new FileGroupStore('groups', extra)],
   ['Discovery', (extra) => new Discovery({ find: async () => [], ...extra })[Symbol.dispose]()],
-  ['a discovered peer', (extra) => checkFound({ ip: 'a', address: 'a:1', ...extra })],
+  [
+    'Discovery.members',
+    async (extra) => {
+      using discovery = new Discovery({ find: async () => ['a:1'] });
+      await discovery.members(1, extra);
+    },
+  ],
+  ['byAddress', (extra) => byAddress('billing', 7001, extra)],
+  ['bySrv', (extra) => bySrv('billing', extra)],
+  ['dashboard', (extra) => dashboard(replica(), { token: SECRET, ...extra })],
+  ['checkLinearizable', (extra) => checkLinearizable([], extra)],
+  ['simulate', (extra) => simulate({ seed: 1, peers: 1, hours: 0.001, ...extra })],
   ['listen', async (extra) => (await registry()).listen({ prefix: 'a', ...extra }, () => {})],
   ['publish', async (extra) => (await registry()).publish('a', 1, extra)],
   ['remove', async (extra) => (await registry()).remove('a', extra)],
-  [
-    'addPeer',
-    async (extra) =>
-      expect((await registry()).addPeer('b', extra)).rejects.toHaveProperty('code', 'UNREACHABLE'),
-  ],
-])(
-  "an unknown field passed to %s causes one warning, and the warning omits the field's value",
-  async (name, use) => {
-    const warnings = processWarnings();
-    await use({ [`extra of ${name}`]: SECRET });
-    await use({ [`extra of ${name}`]: SECRET });
-    expect(warnings()).toEqual([expect.stringContaining(`extra of ${name}`)]);
-    expect(warnings().join()).not.toContain(SECRET);
-  },
-);
+  ["a node's stop", (extra) => new RaftNode({ ip: 'a' }).stop(extra)],
+  ["a host's stop", (extra) => new RaftHost({ ip: 'a' }).stop(extra)],
+  ["a replica's stop", (extra) => replica().stop(extra)],
+])('%s rejects an unknown option without showing its value, unless it is undefined', async (_, use) => {
+  const error = await rejection((async () => use({ extra: SECRET }))());
+  expect(error).toMatchObject({
+    code: 'BAD_OPTION',
+    message: expect.stringContaining('has no option "extra"'),
+  });
+  expect(error.message).not.toContain(SECRET);
+  await use({ extra: undefined });
+});
 
-test('addPeer() names itself when it reports an unknown option or an invalid priority', async () => {
+test('a call with an unknown option does nothing', async () => {
+  const node = await registry();
+  await node.publish('balance', 'kept');
+  await expect(node.publish('balance', 'lost', { ifVersion: 9 } as object)).rejects.toThrow(
+    'publish has no option "ifVersion"; remove it. The only option is ifTimestamp',
+  );
+  await expect(node.addPeer('b', { weight: 1 } as object)).rejects.toThrow('addPeer has no option "weight"');
+  await expect(node.stop({ crash: true } as object)).rejects.toThrow('The only option is crashed');
+  expect([node.getDatum('balance')?.value, node.members.length, node.isLeader()]).toEqual(['kept', 1, true]);
+});
+
+test('stop() ignores the name of a signal, which a handler passes on', async () => {
+  const node = await registry();
+  await node.stop('SIGTERM' as never);
+  expect(node.isLeader()).toBe(false);
+});
+
+test("a discovered peer's unknown field causes one warning, without its value", () => {
   const warnings = processWarnings();
-  const added = (await registry()).addPeer('b', { priority: -1, weight: 1 } as object);
-  await expect(added).rejects.toThrow(/^addPeer/);
-  expect(warnings()).toEqual(['addPeer: ignoring unknown field "weight"']);
+  for (const _ of [1, 2]) checkFound({ ip: 'a', address: 'a:1', rack: SECRET } as never);
+  expect(warnings()).toEqual(['discovered peer: ignoring unknown field "rack"']);
+});
+
+test('addPeer() names itself when it rejects a priority', async () => {
+  await expect((await registry()).addPeer('b', { priority: -1 })).rejects.toThrow(/^addPeer/);
 });
 
 test.each(['secrt', 'Secret', 'secrets', 'secert', 'TLS', 'tsl', 'mtls', 'remote_order'])(
@@ -80,13 +127,14 @@ test.each(['secrt', 'Secret', 'secrets', 'secert', 'TLS', 'tsl', 'mtls', 'remote
   },
 );
 
-test('an unknown option whose name only loosely resembles `secret` or `tls` causes a warning, not an error', async () => {
-  const warnings = processWarnings();
-  new HttpTransport({ ttl: 1, tld: 1, ts: 1, urls: 1, socket: 1, jwtSecret: 1 } as object);
-  new HttpTransport({ secret: SECRET, secrets: {} } as object);
-  await (await registry()).publish('a', 1, { timestamp: 5 } as object);
-  expect(warnings()).toHaveLength(3);
-});
+test.each(['ttl', 'tld', 'ts', 'urls', 'socket', 'jwtSecret'])(
+  '%s is not taken for a misspelling',
+  (name) => {
+    expect(() => new HttpTransport({ [name]: 1 })).toThrow(
+      `"${name}"; remove it. The options are path, server`,
+    );
+  },
+);
 
 test.each(Object.entries({ RaftNode, RaftHost }))(
   'a %s warns about unknown fields in an element of the `members` array',
@@ -138,7 +186,7 @@ test.each<[string, string, (node: RaftNode) => unknown]>([
 
 describe.each(['node', 'group', 'replica'] as const)('on a %s that knows its leader,', (kind) => {
   test.each(['waitForLeader', 'elect', 'whileLeader'] as const)(
-    '%s reports an unknown option, and no known one',
+    '%s rejects an unknown option, and no known one',
     async (method) => {
       const world = new World();
       const clock = world.host();
@@ -150,13 +198,12 @@ describe.each(['node', 'group', 'replica'] as const)('on a %s that knows its lea
       const raft = service instanceof RaftHost ? service.group('g') : service;
       await service.start();
       await world.settle(raft.elect(), 5_000);
-      const warnings = processWarnings();
-      // A process reports each unknown field only once.
-      const options = { signal: new AbortController().signal, [`${kind}TimeoutMs`]: 300 };
-      if (method === 'whileLeader')
-        void raft.whileLeader(() => {}, { ...options, name: 'poll', retry: true });
-      else await raft[method](options);
-      expect(warnings()).toEqual([`${method}: ignoring unknown field "${kind}TimeoutMs"`]);
+      const options = { signal: new AbortController().signal, timeoutMs: 300 };
+      const call =
+        method === 'whileLeader'
+          ? raft.whileLeader(() => {}, { name: 'poll', retry: true, ...options })
+          : raft[method](options);
+      await expect(call).rejects.toThrow(`${method} has no option "timeoutMs"`);
       await world.settle(service.stop(), 5_000);
     },
   );

@@ -122,9 +122,9 @@ describe('inMemory()', () => {
     expect(() => inMemory(options as never)).toThrow(badOption(text));
   });
 
-  test('reports an unknown option', () => {
-    const emitWarning = vi.spyOn(process, 'emitWarning').mockReturnValue();
-    inMemory({ warning: false } as never);
-    expect(emitWarning.mock.calls[0]?.[0]).toBe('inMemory: ignoring unknown field "warning"');
+  test('rejects an unknown option', () => {
+    expect(() => inMemory({ warning: false } as never)).toThrow(
+      badOption('inMemory has no option "warning"'),
+    );
   });
 });

@@ -259,7 +259,7 @@ describe('replica input validation', () => {
   test.each([
     ['a label that is not a string', { label: 7 }, /^label must be a string/],
     ['a label of more than 1,000 characters', { label: 'a'.repeat(1_001) }, /^label must be a string/],
-    ['an option that only a node has', { ip: 'a:1' }, /^ip is not a Replica option/],
+    ['an option that only a node has', { ip: 'a:1' }, /^Replica has no option "ip"/],
   ])('rejects %s', (_, options, message) => {
     expect(() => new ReplicaCluster().create(options as never)).toThrow(message);
   });

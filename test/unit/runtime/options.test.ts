@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { resolveRuntimeOptions } from '../../../src/runtime/options/options.js';
 import {
-  checkUnknownOptions,
   isMisspelling,
   memberWarnings,
+  warnOfUnknownFields,
 } from '../../../src/runtime/options/unknown-options.js';
 
 test.each([
@@ -34,21 +34,21 @@ test('one warning names every unknown field of the members, and no known one', (
   ]);
 });
 
-test('the process warning about an unknown option has a type and a code', () => {
+test('the process warning about an unknown field has a type and a code', () => {
   const emitWarning = vi.spyOn(process, 'emitWarning').mockReturnValue();
   onTestFinished(() => emitWarning.mockRestore());
-  checkUnknownOptions('server', { colour: 1 });
+  warnOfUnknownFields('server', { colour: 1, ip: 1, zone: undefined }, ['ip']);
   expect(emitWarning.mock.calls).toEqual([
     ['server: ignoring unknown field "colour"', { type: 'RaftWarning', code: 'UNKNOWN_OPTION' }],
   ]);
 });
 
-test('in a browser, an unknown option is reported on the console', () => {
+test('in a browser, an unknown field is reported on the console', () => {
   const warn = vi.spyOn(console, 'warn').mockReturnValue();
   onTestFinished(() => warn.mockRestore());
   vi.stubGlobal('process', undefined);
   try {
-    checkUnknownOptions('browser', { colour: 1 });
+    warnOfUnknownFields('browser', { colour: 1, ip: 1, zone: undefined }, ['ip']);
   } finally {
     vi.unstubAllGlobals();
   }

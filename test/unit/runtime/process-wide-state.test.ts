@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
 import { moment } from '../../../src/observe/page/format.js';
-import { checkUnknownOptions } from '../../../src/runtime/options/unknown-options.js';
+import { warnOfUnknownFields } from '../../../src/runtime/options/unknown-options.js';
 import { FileLock } from '../../../src/stores/lock.js';
 import { cleanups } from '../../support/cleanups.js';
 import { A, B } from '../../support/constants.js';
@@ -54,12 +54,12 @@ test('two nodes without a warning listener each print the same warning', () => {
   expect(print.mock.calls).toEqual([A, B].map((ip) => [expect.stringContaining(`${ip}: NO_LEADER`)]));
 });
 
-test('an unknown option is reported once for each combination of API and field', () => {
+test('an unknown field is reported once for each combination of API and field', () => {
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
   for (const _ of [1, 2]) {
-    checkUnknownOptions('first', { color: 1 });
-    checkUnknownOptions('first', { size: 1 });
-    checkUnknownOptions('second', { color: 1 });
+    warnOfUnknownFields('first', { color: 1 }, []);
+    warnOfUnknownFields('first', { size: 1 }, []);
+    warnOfUnknownFields('second', { color: 1 }, []);
   }
   expect(warn.mock.calls.map(([message]) => message)).toEqual(
     [/first.*color/, /first.*size/, /second.*color/].map((text) => expect.stringMatching(text)),

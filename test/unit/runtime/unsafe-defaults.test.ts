@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { MemoryGroupStore, MemoryNetwork, MemoryStore, RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
 import { RaftHost } from 'raftbeat/host';
@@ -34,15 +35,23 @@ describe.each([
 
     test('refuses a transport without members', () => {
       expect(() => stored({ transport: transport() })).toThrow(
-        refusal(/^members is required with a transport.*\['a'\].*NODE_ENV=development$/),
+        refusal(/^members is required with a transport.*\['a'\].*NODE_ENV=development in the command[^.]*$/),
       );
     });
 
     test('refuses a missing store', () => {
       for (const options of [{}, { members: ['a', 'b'], transport: transport() }])
         expect(() => bare(options)).toThrow(
-          refusal(new RegExp(`^store is required.*new ${memory}\\(\\).*NODE_ENV=development$`)),
+          refusal(
+            new RegExp(`^store is required.*new ${memory}\\(\\).*NODE_ENV=development in the command[^.]*$`),
+          ),
         );
+    });
+
+    test('names both in one error', () => {
+      expect(() => bare({ transport: transport() })).toThrow(
+        refusal(/members is required.*store is required/),
+      );
     });
 
     test('accepts an explicit memory store, alone or with a list of one', () => {
@@ -79,9 +88,9 @@ describe.each(['test', 'production'])('with NODE_ENV=%s, the Nacos rules', (name
   test.each([{ rules: 'nacos' }, { preset: 'nacos' }] as const)(
     'require nacosDatums beside a durable store (%j)',
     (rules) => {
-      const options = { ip: 'a', store: new FileStore('raft'), ...rules };
+      const options = { ip: 'a', store: new FileStore(resolve('raft')), ...rules };
       expect(() => new RaftNode(options)).toThrow(refusal(/^nacosDatums is required.*NacosDatumFiles/));
-      expect(new RaftNode({ ...options, nacosDatums: new NacosDatumFiles('datums') }).ip).toBe('a');
+      expect(new RaftNode({ ...options, nacosDatums: new NacosDatumFiles(resolve('datums')) }).ip).toBe('a');
       expect(new RaftNode({ ...options, store: new MemoryStore() }).ip).toBe('a');
     },
   );

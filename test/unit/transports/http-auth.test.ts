@@ -267,9 +267,9 @@ describe('When HttpTransport has a secret', () => {
     expect(error).toMatchObject({ code: 'UNAUTHORIZED' });
   });
 
-  test('GET endpoints need no signature', async () => {
+  test('GET endpoints need a signature', async () => {
     const { ip } = await serve({ secret: SECRET });
-    expect((await send(ip, '/raft/peer')).status).toBe(200);
+    expect((await send(ip, '/raft/peer')).status).toBe(401);
   });
 });
 

@@ -222,7 +222,7 @@ describe('Access to the status page', () => {
     ['all clients if no secret is set', {}, 200],
     ['no client if a secret is set', { secret: SECRET }, 404],
     ['no client if ui is false', { ui: false }, 404],
-    ['all clients if ui is true, even with a secret', { secret: SECRET, ui: true }, 200],
+    ['no client if a secret is set, even if ui is true', { secret: SECRET, ui: true }, 401],
     ['token holders only, if a token is set', { ui: { token: TOKEN } }, 401],
     ['token holders only, if a token and a secret are set', { secret: SECRET, ui: { token: TOKEN } }, 401],
   ];

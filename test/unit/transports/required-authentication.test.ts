@@ -1,9 +1,11 @@
 import { createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { MemoryStore, type RaftError, type Transport } from 'raftbeat';
+import { dashboard } from 'raftbeat/dashboard';
 import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { NacosTransport } from 'raftbeat/nacos';
+import { inMemory, Replica } from 'raftbeat/replicas';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { freeAddress } from '../../support/ports.js';
@@ -50,7 +52,25 @@ const UNEXPANDED = [
   '$(openssl rand -hex 32)',
   '"$(cat /run/secrets/raftbeat)"',
   '`openssl rand -hex 32`',
+  '%RAFTBEAT_SECRET%',
+  '%raftbeat_secret%',
+  '# generate with openssl rand -hex 32',
+  `'\${RAFTBEAT_SECRET}' # from the vault`,
 ];
+
+const RANDOM = [
+  `\${PREFIX}-6f1c0b7e9a24d835-\${SUFFIX}`,
+  '$2b$12$KIXQJ4mH0d1s8uYw',
+  '$A8F3K2Q9Z7X1M5N4',
+  '#k3$Vq9%Lw2@xT7!mZ4p',
+  '%f3Kq81LwzT7mZ4pXc9%',
+  '6f1c0b7e9a24d835 # from the vault',
+];
+
+const TOKEN_USES = {
+  dashboard: (token: string) => dashboard(new Replica({ record: inMemory({ warn: false }) }), { token }),
+  'the status page': (token: string) => new HttpTransport({ secret: SECRET, ui: { token } }),
+};
 
 /** Returns the message of a refusal, which must name development last. */
 function refusalOf(create: () => unknown): string {
@@ -59,7 +79,7 @@ function refusalOf(create: () => unknown): string {
   } catch (error) {
     expect(error).toMatchObject({
       code: 'BAD_OPTION',
-      message: expect.stringMatching(/NODE_ENV=development$/),
+      message: expect.stringMatching(/NODE_ENV=development in the command[^.]*$/),
     });
     return (error as RaftError).message;
   }
@@ -102,11 +122,20 @@ describe.each([undefined, 'production', 'staging'])('with NODE_ENV=%s', (name) =
       for (const text of UNEXPANDED)
         for (const secret of [text, [SECRET, text]]) {
           const message = refusalOf(() => create({ secret, unauthenticated: true }));
-          expect(message).toContain('no shell has expanded');
+          expect(message).toContain('so anyone can guess it');
           expect(message).not.toContain(text.trim());
         }
     },
   );
+
+  test.each(Object.entries(TOKEN_USES))('%s refuses the same placeholders as a token', (_, use) => {
+    for (const token of UNEXPANDED) {
+      const message = refusalOf(() => use(token.trim()));
+      expect(message).toMatch(/token holds only the text of .*Use a random token/);
+      expect(message).not.toContain(token.trim());
+    }
+    for (const token of RANDOM) expect(() => use(token)).not.toThrow();
+  });
 
   test('fromEnv names the variable that is missing or unexpanded', () => {
     for (const http of [{}, { server: createServer() }])
@@ -143,9 +172,18 @@ describe('outside development', () => {
       expect(refusalOf(() => new Kind(options))).toContain('client certificates');
   });
 
-  test.each([`\${PREFIX}-6f1c0b7e9a24d835-\${SUFFIX}`, '$2b$12$KIXQJ4mH0d1s8uYw', '$A8F3K2Q9Z7X1M5N4'])(
-    'the secret %s is accepted, because it is not wholly a reference',
-    (secret) => expect(() => new HttpTransport({ secret })).not.toThrow(),
+  test.each(HTTP_BASED)(
+    'with listen: false and mutual TLS, the refusal says to pass the server (%#)',
+    (Kind) => {
+      expect(refusalOf(() => new Kind({ listen: false, tls: MUTUAL }))).toMatch(
+        /pass an HTTPS server that has requestCert and your own ca as the server option.*pass unauthenticated: true/,
+      );
+      expect(refusalOf(() => new Kind({ tls: member() }))).toContain('with tls.requestCert and tls.ca');
+    },
+  );
+
+  test.each(RANDOM)('the secret %s is accepted, because it is not wholly a reference', (secret) =>
+    expect(() => new HttpTransport({ secret })).not.toThrow(),
   );
 
   test('unauthenticated: true does not turn off a secret', async () => {
@@ -172,6 +210,10 @@ describe.each(['development', 'test'])('with NODE_ENV=%s', (name) => {
 
   test.each(WITH_SECRET)('%s accepts an unexpanded secret', (_, create) => {
     expect(() => create({ secret: UNEXPANDED })).not.toThrow();
+  });
+
+  test.each(Object.entries(TOKEN_USES))('%s accepts a placeholder as a token', (_, use) => {
+    expect(() => use('%RAFTBEAT_UI_TOKEN%')).not.toThrow();
   });
 
   test('fromEnv needs a secret only beyond loopback', () => {

@@ -128,7 +128,6 @@ describe('/raft/ui', () => {
 
   test.each<[HttpTransportOptions, boolean, boolean]>([
     [{}, false, false],
-    [{ secret: SECRET, ui: true }, false, false],
     [{ secret: SECRET, ui: { token: TOKEN } }, false, false],
     [{ ui: { token: TOKEN, errors: true } }, true, false],
     [{ ui: { token: TOKEN, controls: true } }, true, true],

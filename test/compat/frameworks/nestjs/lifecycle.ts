@@ -10,7 +10,7 @@ const REJECTIONS: Readonly<Record<string, RegExp>> = {
   initialDelay: /^Reports.send in AppModule: initialDelay .* Remove it/,
   threshold: /^Reports.send in AppModule: threshold .* use catchUp/,
   unrefTimeout: /^Reports.send in AppModule: unrefTimeout .* Remove it/,
-  unknownOption: /^Reports.send in AppModule: .* Did you mean "timeZone"/,
+  unknownOption: /^Reports.send in AppModule: .* did you mean "timeZone"/,
   minified: /^ab.send in AppModule: .* Set the name option/,
   mixin: /^\w+.send in AppModule: .* Set the name option/,
   duplicateName: /^Reports.send in AppModule: the name "x" is already used by Reports.send in AppModule/,

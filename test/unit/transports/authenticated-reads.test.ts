@@ -1,10 +1,11 @@
-// An application's server may be public, so with a secret its visitors learn only whether the node leads.
+// Any port may be public, so with a secret its visitors learn only whether the node leads.
 import { createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
 import { AUTH_HEADER, HttpAuth, signableRead } from '../../../src/transports/http/auth.js';
+import { freeAddress } from '../../support/ports.js';
 import {
   ask,
   cleanups,
@@ -27,16 +28,19 @@ function signed(path: string, secret = SECRET) {
 }
 
 describe.each([
-  ['a shared server', HttpTransport, true],
-  ['a shared server with WebSockets', WebSocketTransport, true],
-  ['a mounted handler', HttpTransport, false],
-])('on %s', (_, Kind, sharesServer) => {
+  ['a shared server', HttpTransport, 'shared'],
+  ['a shared server with WebSockets', WebSocketTransport, 'shared'],
+  ['a mounted handler', HttpTransport, 'mounted'],
+  ["a node's own port", HttpTransport, 'own'],
+  ["a node's own port with WebSockets", WebSocketTransport, 'own'],
+])('on %s', (_, Kind, port) => {
   async function start(options: HttpTransportOptions = { secret: SECRET }) {
     const server = createServer();
-    const transport = new Kind({ ...options, ...(sharesServer ? { server } : { listen: false }) });
-    if (!sharesServer) server.on('request', transport.handler);
+    const address = port === 'own' ? await freeAddress() : await listening(server);
+    const place = { own: { address: () => address }, shared: { server }, mounted: { listen: false } }[port];
+    const transport = new Kind({ ...options, ...place });
+    if (port === 'mounted') server.on('request', transport.handler);
     const receive = vi.fn(async () => state(ID));
-    const address = await listening(server);
     cleanups.push(() => transport.stop());
     await transport.start(ID, receive);
     return { address, receive };
@@ -101,16 +105,6 @@ test('without a secret, a server that requires client certificates shows the sta
   await serve({ server }, async () => state(ID), ID);
   expect((await send(address, '/raft/state', member())).status).toBe(200);
   await expect(send(address, '/raft/state', { ca: pem('ca.crt') })).rejects.toThrow();
-});
-
-test("a node's own port stays open, even if its handler is mounted elsewhere too", async () => {
-  const { transport, ip } = await serve({ secret: SECRET }, async () => state(ID));
-  const mounted = await listening(createServer(transport.handler));
-  expect((await send(ip, '/raft/state')).status).toBe(200);
-  expect((await send(ip, '/raft/state', signed('/raft/state', 'a secret that is out of date'))).status).toBe(
-    200,
-  );
-  expect((await send(mounted, '/raft/state')).status).toBe(401);
 });
 
 test('only a WebSocket peer with the secret learns the id of a node that it did not mean to call', async () => {
