@@ -52,7 +52,9 @@ test('an https:// URL gets no such advice', async () => {
 });
 
 test('the TLS flags do not imply HTTPS', async () => {
-  expect(await raftbeat(['state', '--voters', await single({}), ...CA])).toMatchObject({ code: 0 });
+  expect(
+    await raftbeat(['state', '--voters', await single({}), ...CA], { RAFTBEAT_SECRET: SECRET }),
+  ).toMatchObject({ code: 0 });
 });
 
 // nginx and Go servers answer plain HTTP on a TLS port with status 400, instead of hanging up.

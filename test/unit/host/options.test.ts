@@ -36,7 +36,7 @@ describe('host options', () => {
     ['randomMs', -1],
     ['requestTimeoutMs', 400],
     ['clockDrift', 0.5],
-    ['nacosDatums', undefined],
+    ['nacosDatums', {}],
     ['rules', 'raftbeat'],
     ['registry', true],
     ['sendBeatOnly', true],

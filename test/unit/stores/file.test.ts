@@ -438,7 +438,9 @@ describe("FileStore's lock file", () => {
       for (let time = 1; isOpening; time += 1) await utimes(`${path}.lock`, time, time);
       const error = await opening;
       expect(error.code).toBe('STORE_IN_USE');
-      expect(error.message).toContain(`held by process ${process.ppid}:`);
+      expect(error.message).toContain(
+        `held by process ${process.ppid}: stop that process. Several processes need a member list`,
+      );
     });
 
     it('is taken over if it uses the old format and its owner is not known to be alive', async () => {
