@@ -69,9 +69,10 @@ export class Discovery extends Emitter<DiscoveryEvents> {
   #isClosed = false;
 
   /** Starts the first lookup immediately. @throws RaftError `BAD_OPTION` */
-  constructor({ find, refreshMs = 5_000, ...unknown }: DiscoveryOptions) {
+  constructor(options: DiscoveryOptions) {
     super();
-    checkUnknownOptions('Discovery', unknown);
+    checkUnknownOptions('Discovery', options, ['find', 'refreshMs']);
+    const { find, refreshMs = 5_000 } = options;
     checkOption('find', typeof find === 'function', 'a function', find);
     const isInterval = Number.isSafeInteger(refreshMs) && refreshMs >= 10;
     checkOption('refreshMs', isInterval, 'an integer of at least 10', refreshMs);
@@ -98,7 +99,9 @@ export class Discovery extends Emitter<DiscoveryEvents> {
    *
    * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the discovery is closed
    */
-  async members(count: number, { signal }: WaitOptions = {}): Promise<readonly string[]> {
+  async members(count: number, options: WaitOptions = {}): Promise<readonly string[]> {
+    checkUnknownOptions('members', options, ['signal']);
+    const { signal } = options;
     let peers = this.#peers;
     const ids = (): readonly string[] => peers.map(({ ip }) => ip);
     const stalled = this.#warnLater(

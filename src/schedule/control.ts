@@ -140,8 +140,8 @@ async function runNow(schedule: Registration, options: RunNowOptions): Promise<D
     'an object such as { scheduledAt }',
     options,
   );
-  const { scheduledAt, ...unknown } = options;
-  checkUnknownOptions('runNow', unknown, { scheduledAt });
+  const { scheduledAt } = options;
+  checkUnknownOptions('runNow', options, ['scheduledAt']);
   const now = Math.floor(schedule.clock.wallNow());
   const isPast = scheduledAt === undefined || scheduledAt?.getTime?.() <= now;
   checkOption('scheduledAt', isPast, 'a Date that is not in the future', scheduledAt);

@@ -75,8 +75,8 @@ function lifetimeOf(options: MysqlOptions): number {
       'BAD_OPTION',
       `inMysql needs its options to be an object such as { connectionLifetimeMs: 60_000 }, got ${typeof options}`,
     );
-  const { connectionLifetimeMs: ms = DEFAULT_LIFETIME_MS, ...unknown } = options ?? {};
-  checkUnknownOptions('inMysql', unknown);
+  const { connectionLifetimeMs: ms = DEFAULT_LIFETIME_MS } = options ?? {};
+  checkUnknownOptions('inMysql', options, ['connectionLifetimeMs']);
   const isValid = typeof ms === 'number' && ms >= 1_000 && ms <= MAX_MS;
   checkOption('connectionLifetimeMs', isValid, `a number of milliseconds from 1000 to ${MAX_MS}`, ms);
   return ms;

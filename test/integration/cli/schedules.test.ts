@@ -158,7 +158,7 @@ describe('raftbeat schedules with the secret', () => {
   });
 
   test.each<[string, HttpTransportOptions, RegExp]>([
-    ['has another secret', { secret: `${SECRET}!` }, /the secret is wrong/],
+    ['has another secret', { secret: `${SECRET}!` }, /not signed with this node's secret/],
     ['has no secret', { remoteOrders: true }, /has none, in which case it refuses/],
     ['refuses admin commands', { secret: SECRET, remoteOrders: false }, /remoteOrders must not be false/],
     ['lacks the schedule', { secret: SECRET }, /has no schedule named "report"; it has none/],
