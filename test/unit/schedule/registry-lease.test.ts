@@ -157,7 +157,7 @@ describe('a waiting node', () => {
     const successors = [];
     for (let second = 9; second < 15; second++) {
       await service.runTo(second);
-      successors.push(await service.finish(service.leader.raft.resign()));
+      successors.push(await service.finish<unknown>(service.leader.raft.resign()));
     }
     expect(successors).not.toContain(node.ip);
   });
