@@ -49,7 +49,9 @@ export class EnvNode extends RaftNode {
         return;
       } catch (error) {
         if (!isInUse(error)) throw error;
-        const isFinishingRun = this.#notice !== null && (await this.#notice.isPosted());
+        // If only the port is in use, the notice was left by a process that has died.
+        const notice = error.code === 'STORE_IN_USE' ? this.#notice : null;
+        const isFinishingRun = notice !== null && (await notice.isPosted());
         if (isFinishingRun) deadline = Math.max(deadline, this.#clock.now() + RELEASE_MS);
         if (this.#clock.now() >= deadline) throw error;
         if (!hasWarned) this.emit('warning', this.#waitingWarning(isFinishingRun, error));

@@ -3,6 +3,7 @@ import { RaftError } from '../core/errors.js';
 import type { RaftEvents } from '../core/events.js';
 import type { HoldRequest, RaftRequest } from '../core/messages.js';
 import type { NacosDatumOutput, Output, SaveOutput } from '../core/outputs.js';
+import type { PeerSnapshot } from '../core/peer.js';
 import type { DatumChange } from '../core/registry/datums.js';
 import type { Founder, ReadReply, WriteReply } from '../core/registry/messages.js';
 import type { MembersWrite, Write } from '../core/registry/writes.js';
@@ -87,6 +88,8 @@ export class NodeDriver extends Mailbox {
   isLeaderDeparting = false;
   /** Whether this node has been the only member since it started. Read-only outside this class. */
   hasBeenAlone = true;
+  /** Where registry calls go while the core knows no leader. Only a `WaitingNode` sets it. */
+  foundLeader: Pick<PeerSnapshot, 'ip' | 'term'> | null = null;
 
   constructor(core: RaftCore, options: ResolvedOptions, hooks: DriverHooks, counts: Counters) {
     super(core);

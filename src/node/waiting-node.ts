@@ -1,7 +1,7 @@
 import type { ErrorReply } from '../core/errors.js';
 import type { LeasedRuns } from '../runtime/jobs/leased-runs.js';
 import type { Receive } from '../runtime/transport.js';
-import { decodeType } from '../wire/decode.js';
+import { decodePeerReply, decodeType } from '../wire/decode.js';
 import type { NodeDriver } from './driver.js';
 
 /**
@@ -25,10 +25,12 @@ export class WaitingNode {
   /** Wraps the handler of inbound requests. */
   wrap(receive: Receive): Receive {
     return (request, from, gone) => {
-      if (this.#driver === null) return receive(request, from, gone);
+      const driver = this.#driver;
+      if (driver === null) return receive(request, from, gone);
       const type = decodeType(request);
       // This fails the deploy gate, which must not count on a voter that can leave at any moment.
-      if (type === 'state') return Promise.resolve(STOPPING);
+      // The `schedules` command still needs the id.
+      if (type === 'state') return Promise.resolve({ ...STOPPING, ip: driver.options.ip });
       const reply = receive(request, from, gone);
       // Leaders prefer a successor without a job fault.
       return type === 'beat' ? reply.then((beat) => ({ ...beat, jobFault: true })) : reply;
@@ -53,6 +55,8 @@ export class WaitingNode {
     // A successor with a job fault may be waiting too, and would hand leadership straight back.
     const isSuitable = (ip: string): boolean => !election.peerHasFault(ip) || ledMs >= timing.leaderTimeoutMs;
     if (isLeader && election.liveSuccessors().some(isSuitable)) void handOver(driver);
+    if (driver.core.peers.leader === null) findLeader(driver);
+    else driver.foundLeader = null;
     const next = (): void => this.#supervise(driver, isLeader ? ledMs + timing.heartbeatMs : 0);
     this.#cancelTimer = clock.setTimer(next, timing.heartbeatMs);
   }
@@ -62,6 +66,21 @@ const STOPPING: ErrorReply = {
   code: 'NOT_RUNNING',
   message: 'this node is shutting down, and will exit when its scheduled runs have ended',
 };
+
+/**
+ * Asks the peers which of them leads. A stopping node may get no heartbeats although it can still send: it may have
+ * been removed, or the application may have closed the server that it shares.
+ */
+function findLeader(driver: NodeDriver): void {
+  for (const ip of driver.core.peers.otherVoters)
+    driver
+      .ask(ip, { type: 'peer' })
+      .then(decodePeerReply)
+      .then(({ state, term }) => {
+        if (state === 'LEADER' && term >= (driver.foundLeader?.term ?? 0)) driver.foundLeader = { ip, term };
+      })
+      .catch(() => {}); // The run reports its own failures.
+}
 
 /** A failure needs no handling: either there is no other voter, or the core has stepped down. */
 async function handOver(driver: NodeDriver): Promise<void> {

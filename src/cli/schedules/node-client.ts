@@ -37,7 +37,10 @@ export async function askNode(
 /** Returns the id of the node or host, which the signature must cover. */
 async function fetchId(address: Address, options: ClientOptions): Promise<string> {
   try {
-    return replyFields(await fetchState(address, options)).ip('ip');
+    const state = await fetchState(address, options);
+    // A node that is finishing a run rejects the request, but names itself, so that the run can be canceled.
+    const { code, ip } = Object(state);
+    return replyFields(code === 'NOT_RUNNING' && ip !== undefined ? { ip } : state).ip('ip');
   } catch (error) {
     if ((error as RaftError).code !== 'BAD_REPLY') throw error;
     throw withAdvice(

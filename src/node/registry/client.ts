@@ -72,7 +72,7 @@ export class RegistryClient {
   }
 
   async read(key: string): Promise<Datum | null> {
-    const leader = otherLeader(this.#driver.core.peers);
+    const leader = otherLeader(this.#driver);
     if (leader !== null) this.#checkForwardedKey(key);
     const { datum } =
       leader === null
@@ -111,7 +111,7 @@ export class RegistryClient {
 
   async #change(change: MemberChange): Promise<void> {
     const { peers } = this.#driver.core;
-    const leader = otherLeader(peers);
+    const leader = otherLeader(this.#driver);
     if (leader === null) await this.#driver.changeMembers({ change, term: peers.self.term });
     else await this.#forwarder.changeMembers(change, leader);
   }
@@ -124,7 +124,7 @@ export class RegistryClient {
       throw new RaftError('BAD_REQUEST', message);
     }
     const write = ifTimestamp === undefined ? { key, value } : { key, value, ifTimestamp };
-    if (otherLeader(this.#driver.core.peers) !== null) {
+    if (otherLeader(this.#driver) !== null) {
       if (value === null) this.#checkForwardedKey(key);
       return this.#forwarder.write(write);
     }

@@ -2,7 +2,6 @@ import { RaftError, type RaftErrorCode, textOf } from '../../core/errors.js';
 import { countFitting, wireLength } from '../../core/message-size.js';
 import type { RaftRequest } from '../../core/messages.js';
 import type { PeerSnapshot } from '../../core/peer.js';
-import type { RaftPeerSet } from '../../core/peer-set.js';
 import type { MemberChange } from '../../core/registry/members.js';
 import type { ForwardedWrite, WriteReply } from '../../core/registry/messages.js';
 import { MAX_QUOTED_KEY, noLeader } from '../../core/registry/writes.js';
@@ -47,8 +46,9 @@ interface QueuedWrite {
 }
 
 /** Returns the leader to forward to, or null if this node is the leader. @throws RaftError `NO_LEADER` */
-export function otherLeader({ isApplicationLeader, leader }: RaftPeerSet): Leader | null {
-  if (isApplicationLeader) return null;
+export function otherLeader({ core: { peers }, foundLeader }: NodeDriver): Leader | null {
+  if (peers.isApplicationLeader) return null;
+  const leader = peers.leader ?? foundLeader;
   if (leader === null) throw noLeader();
   return leader;
 }
@@ -130,7 +130,7 @@ export class Forwarder {
 
   async #outcomes(writes: readonly OwnWrite[]): Promise<readonly (WriteReply | RaftError)[]> {
     if (!this.#driver.isRunning) throw notRunning('node');
-    const leader = otherLeader(this.#driver.core.peers);
+    const leader = otherLeader(this.#driver);
     if (leader === null)
       return Promise.all(
         this.#driver.write(writes).map((outcome) => outcome.catch((error: RaftError) => error)),

@@ -85,7 +85,8 @@ async function handle(
   const schedules = schedulesOf(target);
   if (name === undefined) return reportOf(view, [...schedules.values()], nowMs, client.errors);
   const schedule = schedules.get(name);
-  if (!view.isRunning && (action !== undefined || schedule === undefined))
+  // A stopped instance keeps a schedule until its run has ended, and an operator may have to cancel that run.
+  if (!view.isRunning && ((action !== undefined && !cancel) || schedule === undefined))
     throw new RaftError('NOT_RUNNING', `${view.instance} is not running`);
   if (schedule === undefined) throw unknownSchedule(name, view.instance, [...schedules.keys()]);
   if (action === undefined) return reportOf(view, [schedule], nowMs, client.errors);

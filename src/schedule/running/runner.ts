@@ -54,6 +54,17 @@ const STOPPED_STEP_MS = 5_000;
 
 const storeDelayMs = (failures: number): number => Math.min(50 * 2 ** (failures - 1), 5_000);
 
+/** The calls to `Runner.#step` that have failed in a row. */
+interface Failures {
+  count: number;
+  readonly since: number;
+  /** The first failure for which `stop()` was waiting to store a result. */
+  awaitedSince?: number;
+  /** Why the last call failed. */
+  cause?: unknown;
+  hasWarned?: boolean;
+}
+
 /**
  * Executes one `schedule` call. All work happens in a single loop, so the job runs in the async context of
  * that call.
@@ -81,8 +92,7 @@ export class Runner implements Task, ActiveRunner {
    */
   #hasTurn = false;
   #isWriting = false;
-  /** How many calls to `#step` in a row have failed, since when, and why the last one did. */
-  #failures: { count: number; readonly since: number; cause?: unknown; hasWarned?: boolean } | null = null;
+  #failures: Failures | null = null;
   /**
    * Whether this node, after losing leadership, has stopped trying to store the result of its job attempt.
    * The node tries to store the result again if it is re-elected. See `#hasLateWork` for what continues.
@@ -461,6 +471,7 @@ export class Runner implements Task, ActiveRunner {
     const failures = this.#failures;
     const count = ++failures.count;
     failures.cause = cause;
+    if (this.#awaitedResult !== null) failures.awaitedSince ??= clock.now();
     const isQuiet = hasCode(cause, 'CONFLICT') && count < MAX_QUIET_CONFLICTS;
     const attempt = this.#attempt;
     // Retry a leased attempt's writes often, or the backoff would use up what an outage leaves of the lease.
@@ -470,8 +481,7 @@ export class Runner implements Task, ActiveRunner {
     );
     if (!isQuiet) attempt?.announce(seen.state);
     if (!attempt?.leasedRun) {
-      const isHopeless =
-        hasCode(cause, 'NOT_RUNNING') || clock.now() + forMs >= failures.since + this.#saveLimitMs;
+      const isHopeless = hasCode(cause, 'NOT_RUNNING') || clock.now() + forMs >= this.#saveDeadline(failures);
       if (this.#planner === null && isHopeless) this.#giveUp(cause);
       if (this.#planner !== null && this.#leader !== null && !isQuiet) reports.stateUnavailable(cause);
     }
@@ -505,10 +515,12 @@ export class Runner implements Task, ActiveRunner {
     this.#schedule.reports.stopWaitsForResult(this.#awaitedResult, this.#failures?.cause);
   }
 
-  /** How long a former leader keeps trying to store a result. */
-  get #saveLimitMs(): number {
-    if (!this.#attempt?.isLeased) return this.#hooks.options.handoverMs;
-    return this.#hooks.isRunning() ? Infinity : this.#schedule.leaseTerms.stoppedSaveMs;
+  /** Returns until when a former leader keeps trying to store a result. */
+  #saveDeadline({ since, awaitedSince = Infinity }: Failures): number {
+    const { runLeaseMs, leaseTerms } = this.#schedule;
+    if (runLeaseMs === undefined || !this.#attempt?.isLeased) return since + this.#hooks.options.handoverMs;
+    if (this.#hooks.isRunning()) return Infinity;
+    return Math.min(since + runLeaseMs, awaitedSince + leaseTerms.stoppedSaveMs);
   }
 
   /** Each failure of late work calls this method again, but only the first call reports the result. */

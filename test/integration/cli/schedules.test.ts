@@ -336,6 +336,23 @@ describe('raftbeat schedules with --header', () => {
 describe('raftbeat schedules --cancel', () => {
   const CANCEL = ['report', '--cancel', DUE];
 
+  test('cancels the run that a stopping node is waiting for', async () => {
+    const ip = await freeAddress();
+    const transport = new HttpTransport({ secret: SECRET });
+    const node = new RaftNode({ ip, members: [ip], transport, registry: true, logger });
+    cleanups.push(() => node.stop({ crashed: true }));
+    const job = vi.fn(({ signal }: ScheduleContext) => once(signal, 'abort'));
+    void schedule(node, RARELY, job);
+    await node.elect();
+    await controlSchedule(node, 'report').runNow({ scheduledAt: new Date(DUE) });
+    await vi.waitUntil(() => job.mock.calls.length > 0, PATIENCE_MS);
+    const stopped = node.stop();
+    expect((await schedules([ip, 'report'], WITH_SECRET)).stdout).toContain(`${ip} is stopped`);
+    expect(await schedules([ip, ...CANCEL], WITH_SECRET)).toMatchObject({ code: 0, stderr: '' });
+    await stopped;
+    expect(job.mock.calls[0]?.[0].signal.reason.code).toBe('ABORTED');
+  });
+
   test.each([
     ['the secret', WITH_SECRET],
     ['a token', WITH_TOKEN],

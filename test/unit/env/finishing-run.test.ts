@@ -1,7 +1,7 @@
 // Real stores in a temporary directory, with a virtual clock.
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Clock } from 'raftbeat';
+import { type Clock, RaftError } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 import { schedule } from 'raftbeat/schedule';
 import { afterEach, expect, test, vi } from 'vitest';
@@ -29,7 +29,7 @@ async function running() {
 }
 
 /** Starts a second node on the same store. Its clock gains a second each time it tries the store again. */
-function replace() {
+function replace(options = {}) {
   let now = 0;
   const clock: Clock = {
     now: () => now,
@@ -42,7 +42,7 @@ function replace() {
     afterMail: (run) => void setImmediate(run),
   };
   const warnings: string[] = [];
-  const next = fromEnv({ registry: true, stopOnSignals: false, clock });
+  const next = fromEnv({ registry: true, stopOnSignals: false, clock, ...options });
   next.on('warning', ({ code, message }) => code === 'START_DELAYED' && warnings.push(message));
   cleanups.push(() => next.stop());
   return { clock, warnings, started: next.start() };
@@ -68,6 +68,16 @@ test('a second process still fails soon if the first one is not stopping', async
   await expect(started).rejects.toMatchObject({ code: 'STORE_IN_USE' });
   expect(clock.now()).toBe(7_000);
   expect(warnings).toEqual([expect.stringMatching(/^waiting up to 7 s .* or longer if it is finishing/)]);
+});
+
+test('a notice that was left behind does not make a node wait for a port that another program has', async () => {
+  const { old, end, notice } = await running();
+  end.open();
+  await old.stop();
+  writeFileSync(notice, '');
+  const inUse = new RaftError('UNREACHABLE', 'cannot listen', { cause: { code: 'EADDRINUSE' } });
+  const transport = { start: () => Promise.reject(inUse), request: vi.fn(), stop: async () => {} };
+  await expect(replace({ transport }).started).rejects.toBe(inUse);
 });
 
 test('a start removes the notice of a process that was killed', async () => {

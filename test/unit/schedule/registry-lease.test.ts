@@ -202,6 +202,29 @@ describe('a waiting node', () => {
   });
 });
 
+test.each(['has been removed', 'can no longer be called'])(
+  'a waiting node that %s finds the leader, and stores its result',
+  async (how) => {
+    const { service, node, stop, signal } = await running();
+    if (how === 'has been removed') await service.finish(node.removePeer(node.ip));
+    else service.network.detach(node.ip);
+    expect(await stop()).toBe(20);
+    await service.runTo(100);
+    expect(service.leader.status.lastRun).toMatchObject({ result: 'succeeded', attempt: 1 });
+    expect([signal.aborted, service.codes, service.messages('RECORD_UNAVAILABLE')]).toEqual([false, [], []]);
+  },
+);
+
+test('earlier failures to renew do not shorten the attempts to store a result', async () => {
+  const { service, node, stop } = await running();
+  void node.stop();
+  await service.runTo(7);
+  service.leader.clock.setTimer(service.network.isolate(node.ip), 13_500);
+  await stop();
+  await service.runTo(100);
+  expect([service.unrecorded, service.starts.length]).toEqual([[], 1]);
+});
+
 describe('a holder that is cut off', () => {
   test('says once that it cannot renew, and finishes the run', async () => {
     const { service, node, signal } = await running(THREE, lasts(45_000));
