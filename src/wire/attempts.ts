@@ -30,6 +30,7 @@ export function sequelOf(outcome: Outcome): string | null {
   const { result, wasCanceled, isSuperseded } = outcome;
   if (isSuperseded === true) return 'completed later';
   if (wasCanceled !== true || cancelStateOf(outcome) !== null) return null;
+  if (result === 'unknown') return 'after a cancel';
   return result === 'succeeded' ? 'despite a cancel' : 'retry canceled';
 }
 

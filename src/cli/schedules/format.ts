@@ -62,7 +62,7 @@ export function describeList(report: Report): string {
   return paragraphs(
     lines(headline(report)),
     table(['SCHEDULE', 'STATE', 'LAST RUN', 'RESULT', 'NEXT RUN'], rows) ||
-      lines(`No schedule is registered on ${instance}.`),
+      lines(report.isRunning ? `No schedule is registered on ${instance}.` : 'The schedules are unknown.'),
     table(['JOB', 'STATE', 'INSTANCE'], jobRows),
     jobs.length < MAX_LISTED_JOBS ? '' : `Only the first ${MAX_LISTED_JOBS} jobs are listed.`,
     lines(...problems),

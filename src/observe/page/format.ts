@@ -66,9 +66,12 @@ export function moment(atMs: number, timeZone?: string): string {
 
 /** Rewrites the UTC times in a server's message, so that they match the times around it. */
 export function inTimeZone(message: string, timeZone: string): string {
-  return message.replaceAll(/\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z/g, (time) =>
+  // The last sentence may quote the job's error, which must stay as the job wrote it.
+  const [own = ''] = message.split(/\. Attempt \d/, 1);
+  const rewritten = own.replaceAll(/\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z/g, (time) =>
     moment(Date.parse(time), timeZone),
   );
+  return rewritten + message.slice(own.length);
 }
 
 function createFormatter(timeZone: string | undefined): Intl.DateTimeFormat {

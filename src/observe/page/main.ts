@@ -1,3 +1,4 @@
+import { runningAttemptOf } from '../../wire/attempts.js';
 import { afterEachAction } from './actions.js';
 import { Answers, type View } from './answers.js';
 import { Backoff, POLL_MS } from './backoff.js';
@@ -76,19 +77,20 @@ function render(report: Report, intervalMs: number): void {
   const view = answers.add(report, performance.now());
   draw(view);
   find('data').hidden = false;
-  const { instance, isRunning } = view.report;
   const pace = intervalMs > POLL_MS ? `slowed down, updates every ${long(intervalMs)}` : 'live';
-  if (isRunning) showConnection('live', pace, '');
-  else
-    showConnection(
-      'lost',
-      'stopped',
-      `${instance} is not running, so it does not know the state of the cluster.`,
-    );
+  if (view.report.isRunning) showConnection('live', pace, '');
+  else showConnection('lost', 'stopped', describeStopped(view.report));
   updatedAtMs = Date.now();
   liveView = view;
   clearTimeout(staleTimer);
   staleTimer = setTimeout(showStale, intervalMs + GRACE_MS);
+}
+
+/** `stop()` may be waiting for a run, so the process is not necessarily safe to kill. */
+function describeStopped({ instance, schedules }: Report): string {
+  const hasRun = schedules.some((schedule) => runningAttemptOf(schedule)?.instance === instance);
+  const caution = hasRun ? ' It may still be finishing a scheduled run.' : '';
+  return `${instance} has stopped, so it does not know the state of the cluster.${caution}`;
 }
 
 function draw(view: View): void {

@@ -41,8 +41,9 @@ class Row {
     this.element.remove();
   }
 
-  draw({ nowMs, isOutdated, report: { controls, isViewOnly, errors } }: View): void {
-    const mayAct = controls && isViewOnly === false && !isOutdated;
+  draw({ nowMs, isOutdated, report: { controls, isViewOnly, isRunning, errors } }: View): void {
+    // A page that cannot update keeps its buttons: behind a load balancer, an action may reach a healthy instance.
+    const mayAct = controls && isViewOnly === false && isRunning;
     const options = { nowMs, isOutdated, errors, controls: mayAct, isOpen: this.#isOpen };
     const signature = signatureOf(this.schedule, options);
     if (signature === this.#signature) return;

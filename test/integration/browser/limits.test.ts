@@ -87,6 +87,40 @@ test.each([
   expect(await page.innerText('body')).not.toMatch(/no leader|a leader|no schedules|waiting|was lost/i);
 });
 
+test.each(KINDS)('while stop() waits for a run, the page of %s says that it may be running', async (kind) => {
+  const service = (await start(kind)).add({}, (_, on) => on.work(30_000));
+  await service.runTo(12);
+  const { ip, raft, process } = service.leader;
+  const { live, page } = await open(service, raft);
+  await page.click('.toggle');
+  void process.stop();
+  await live.advance(15_000);
+  await until(page, '#state', 'stopped');
+  const stopped = `${ip} has stopped, so it does not know the state of the cluster.`;
+  expect(await page.innerText('#banner')).toBe(`${stopped} It may still be finishing a scheduled run.`);
+  expect(await texts(page, '.details button')).toEqual([]);
+  await live.advance(20_000);
+  await until(page, '#banner', /cluster\.$/);
+});
+
+test('can stop a run while the polls fail, because the action may reach another instance', async () => {
+  const service = (await start()).add({}, (_, on) => on.work(30_000));
+  await service.runTo(12);
+  const live = new LiveDashboard(service, service.followers[0].raft);
+  let dropsPolls = false;
+  const page = await visit(
+    await listen((request, response) =>
+      dropsPolls && request.method === 'GET' ? response.destroy() : live.listener(request, response),
+    ),
+  );
+  await page.click('.toggle');
+  dropsPolls = true;
+  await until(page, '.status', 'unknown');
+  expect(await texts(page, '.details button')).toEqual(['Stop run', 'Run now', 'Pause']);
+  await act(page, 'Stop run');
+  await until(page, '#result', 'Canceled the run');
+});
+
 test.each(KINDS)('once the server of %s is gone, nothing is in the present tense', async (kind) => {
   const service = (await start(kind))
     .add({}, (_, on) => on.work(60_000))
@@ -109,7 +143,7 @@ test.each(KINDS)('once the server of %s is gone, nothing is in the present tense
     ...Array(3).fill('unknown'),
   ]);
   expect(await texts(page, '.when, #peers, .details, #counts').then(String)).not.toMatch(
-    /running|\bnow\b|\bago\b|\bin \d|retrying|never/,
+    /running|(?<!Run )\bnow\b|\bago\b|\bin \d|retrying|never/,
   );
   expect(await page.locator('.bars[aria-label*=running]').count()).toBe(0);
   expect(await page.innerText('.trouble')).toMatch(/^At the last update:.*attempt 1 failed/s);
@@ -227,4 +261,16 @@ test('a trouble box gives every time in the schedule’s zone', async () => {
   await live.advance(10_000);
   await until(page, '.trouble', 'recently skipped or gave up');
   expect(await zones()).toEqual(new Set([' GMT+9']));
+});
+
+test('a trouble box leaves the times in a job’s error as they are', async () => {
+  const error = 'no run for 2026-03-01T00:00:00.000Z, or for 0000-00-00T00:00:00.000Z';
+  const service = (await start()).add({ timeZone: 'Asia/Tokyo', maxAttempts: 1 }, () => {
+    throw new Error(error);
+  });
+  await service.runTo(22);
+  const { page } = await open(service);
+  const message = await page.innerText('.trouble > p.error');
+  expect(message).toMatch(/gave up on the runs from .* GMT\+9 through .* GMT\+9;/);
+  expect(message).toContain(error);
 });

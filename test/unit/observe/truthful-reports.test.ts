@@ -1,6 +1,6 @@
 // What the page and the command say about lost, canceled and extra runs, on every instance.
 import { describe, expect, test } from 'vitest';
-import { describeSchedule } from '../../../src/cli/schedules/format.js';
+import { describeList, describeSchedule } from '../../../src/cli/schedules/format.js';
 import { statusOf } from '../../../src/observe/page/diagnosis.js';
 import { describeRecentLoss } from '../../../src/wire/recent-loss.js';
 import { attemptOf, reportOf, scheduleOf } from '../../support/dashboard/reports.js';
@@ -89,6 +89,16 @@ test.each([
     expect(describeSchedule(reportOf([schedule]))).toMatch(new RegExp(`1\\.0 s +${result}$`, 'm'));
   },
 );
+
+test('a canceled attempt whose end is unknown is not said to have had a retry', () => {
+  const schedule = scheduleOf('report', [attemptOf(0, { result: 'unknown', wasCanceled: true })]);
+  expect(describeSchedule(reportOf([schedule]))).toMatch(/ unknown, after a cancel$/m);
+});
+
+test('the command does not say that a stopped instance has no schedules', () => {
+  const report = { ...reportOf([]), instance: 'web-1', isRunning: false };
+  expect(describeList(report)).toBe('web-1 is stopped.\n\nThe schedules are unknown.');
+});
 
 test('the command does not call a run at startup manual', async () => {
   const service = (await elected('replicas')).add({ firstRun: 'at-startup' });
