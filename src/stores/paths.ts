@@ -1,4 +1,4 @@
-import { isAbsolute, resolve, win32 } from 'node:path';
+import { basename, isAbsolute, resolve, win32 } from 'node:path';
 import { checkOption } from '../core/errors.js';
 import { refuseOutsideDevelopment } from '../runtime/development.js';
 
@@ -43,7 +43,8 @@ export function relativePathProblems(
  */
 export function checkStorePath(store: string, kind: 'file' | 'directory', path: string, name = 'path'): void {
   checkOption(name, typeof path === 'string' && path !== '', `a ${kind} path`, path);
-  const example = `/var/lib/my-service/${kind === 'file' ? 'raft' : 'data'}`;
+  // Moved files keep their names, so a path with another name would open an empty store.
+  const example = `/var/lib/my-service/${kind === 'file' ? basename(path) : 'data'}`;
   refuseOutsideDevelopment(...relativePathProblems(path, { name: `the ${name} of ${store}`, example }));
 }
 

@@ -51,3 +51,10 @@ describe.each(
     expect(new Store('data').path).toBe(path);
   });
 });
+
+test.each([FileStore, LmdbStore].map((Store) => [Store.name, Store] as const))(
+  "%s keeps the file's name in its example, because another name would open an empty store after the move",
+  (_, Store) => {
+    expect(() => new Store('./data/node-1')).toThrow('such as /var/lib/my-service/node-1,');
+  },
+);
