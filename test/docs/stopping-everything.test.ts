@@ -6,6 +6,9 @@ import { EVERY_MINUTE, elected, type Job, KINDS, type Service } from '../support
 /** Ignores its signal, and is shorter than `handoverMs`. */
 const job: Job = (_, instance) => instance.work(500);
 
+/** The run lease expires before the next run is due. */
+const SHORT_LEASE = { ...EVERY_MINUTE, runLeaseMs: 10_000 };
+
 /** Stops all instances together, starts them again, and returns the attempts that have started by 95 s. */
 async function restartAll(service: Service, options: object): Promise<number[]> {
   const { instances } = service;
@@ -24,12 +27,12 @@ async function duringRun(service: Service, options: object): Promise<Service> {
 
 describe('if all nodes stop during a run,', () => {
   test('a schedule in the registry repeats it', async () => {
-    const service = await duringRun(await elected('nodes'), EVERY_MINUTE);
-    expect(await restartAll(service, EVERY_MINUTE)).toEqual([1, 2]);
+    const service = await duringRun(await elected('nodes'), SHORT_LEASE);
+    expect(await restartAll(service, SHORT_LEASE)).toEqual([1, 2]);
   });
 
   test('a schedule in the registry with maxAttempts: 1 reports it as failed', async () => {
-    const options = { ...EVERY_MINUTE, maxAttempts: 1 };
+    const options = { ...SHORT_LEASE, maxAttempts: 1 };
     const service = await duringRun(await elected('nodes'), options);
     expect(await restartAll(service, options)).toEqual([1]);
     expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('has no recorded result')]);
@@ -66,14 +69,12 @@ test('runNow() makes up for a run that was due while a schedule moved to a recor
 });
 
 describe.each(KINDS)('on %s, a leased run', (kind) => {
-  const options = { ...EVERY_MINUTE, runLeaseMs: 10_000 };
-
   test.each([
     ['is repeated if the database stops with the service', true, [1, 2]],
     ['is not repeated if the service stops first', false, [1]],
   ])('%s', async (_, isRecordDown, attempts) => {
-    const service = await duringRun(await elected(kind, { usesRecord: true }), options);
+    const service = await duringRun(await elected(kind, { usesRecord: true }), SHORT_LEASE);
     service.isRecordDown = isRecordDown;
-    expect(await restartAll(service, options)).toEqual(attempts);
+    expect(await restartAll(service, SHORT_LEASE)).toEqual(attempts);
   });
 });
