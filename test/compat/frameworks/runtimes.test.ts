@@ -56,7 +56,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, openSync, read } from 'node:fs';
 import { RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
-const folder = mkdtempSync('pool-');
+const folder = mkdtempSync(process.cwd() + '/pool-');
 const raft = new RaftNode({ ip: 'a', preset: 'service', store: new FileStore(folder + '/store') });
 raft.on('warning', ({ code }) => console.log(code));
 await raft.start();
