@@ -45,7 +45,11 @@ function reportsAt(second: number): Type {
 
 function useFactory({ pool }: Db): RaftbeatOptions {
   if (process.argv[2] === 'fromEnv')
-    return { elector: (shared) => fromEnv({ ...shared, ...TIMING, registry: true }) };
+    return {
+      elector: (shared) => fromEnv({ ...shared, ...TIMING, registry: true }),
+      // The killed run's lease must expire before its schedule's next run.
+      schedules: { runLeaseMs: 10_000 },
+    };
   return {
     elector: (shared) =>
       new Replica({ ...shared, ...TIMING, record: inPostgres(pool, 'billing', { schema: 'public' }) }),

@@ -9,12 +9,12 @@ import {
   type LeaderContext,
   LeaderCron,
   RaftbeatModule,
-  type ScheduleContext,
   type SharedOptions,
   WhileLeader,
 } from 'raftbeat/nestjs';
 
 const started = new EventEmitter();
+const shutdown = new AbortController();
 
 class Db {
   readonly pool = new Pool({ connectionString: process.env.DATABASE_URL });
@@ -36,12 +36,14 @@ class Jobs {
   @Inject('global') global: Db;
 
   @LeaderCron('* * * * * *')
-  report({ signal }: ScheduleContext): Promise<void> {
-    return this.work('report', signal);
+  report(): Promise<void> {
+    // A shutdown does not abort a scheduled run.
+    return this.work('report', shutdown.signal);
   }
 
   @WhileLeader()
   poll({ signal }: LeaderContext): Promise<void> {
+    signal.addEventListener('abort', () => shutdown.abort());
     return this.work('poll', signal);
   }
 
