@@ -284,6 +284,30 @@ test('a NOT_RUNNING from a leader that is stopping does not end the attempts to 
   expect([service.leader.status.lastRun?.result, service.codes]).toEqual(['succeeded', []]);
 });
 
+test('only the NOT_RUNNING of a leader counts as a missing leader', async () => {
+  const { service, holder, node, stop } = await running(THREE, lasts(0));
+  const { control } = holder;
+  const codeAfter = (cause: RaftError) => {
+    vi.spyOn(node, 'readDatum').mockRejectedValueOnce(cause);
+    return service.finish(control.pause()).catch(({ code }) => code);
+  };
+  expect(await codeAfter(new RaftError('NOT_RUNNING', 'stopping'))).toBe('NO_LEADER');
+  expect(await codeAfter(new RaftError('TIMEOUT', 'no reply'))).toBe('TIMEOUT');
+  await stop();
+  await expect(service.finish(control.pause())).rejects.toMatchObject({ code: 'NOT_RUNNING' });
+});
+
+test('a holder leaves it to a record to report that a result cannot be stored', async () => {
+  const record = new MemoryRecord();
+  const { service, node } = await running(THREE, lasts(2_000), { record });
+  await service.finish(node.resign());
+  await service.runTo(6.9);
+  vi.spyOn(record, 'swap').mockRejectedValue(new Error('ECONNRESET'));
+  await service.runTo(12);
+  expect(service.leader.status.lastRun?.result).toBe('running');
+  expect(service.messages('RECORD_UNAVAILABLE').join()).not.toContain('cannot store the result');
+});
+
 describe('after kill -9,', () => {
   test.each([
     ['a sole member retries at once', ONE, 10],
