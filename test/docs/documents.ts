@@ -81,11 +81,11 @@ export function exportedBy(page: string): NodeJS.ProcessEnv {
 
 /**
  * Returns the environment in which a reader runs a program, in place of the test runner's `NODE_ENV=test`.
- * A node that reads its settings from the environment gets the `NODE_ENV` of "Getting started". Every other
- * program must start without that variable.
+ * A node that reads its settings from the environment, or has a store in its working directory, gets the `NODE_ENV`
+ * of "Getting started". Every other program must start without that variable.
  */
 export function environmentOf({ code }: Snippet): NodeJS.ProcessEnv {
-  const needsSettings = /\bfromEnv\(|RAFTBEAT_SECRET|\bsecretsFromEnv\(/.test(code);
+  const needsSettings = /\bfromEnv\(|RAFTBEAT_SECRET|\bsecretsFromEnv\(|Store\('\.\//.test(code);
   const { NODE_ENV } = exportedBy(readDocument('src/docs/start.md').text);
   return { NODE_ENV: needsSettings ? NODE_ENV : undefined };
 }
