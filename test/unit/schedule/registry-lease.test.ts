@@ -177,6 +177,8 @@ describe('a waiting node', () => {
 
   test('hands over before it closes', async () => {
     const { service, node, stop } = await running();
+    // The run then ends between two of the node's periodic checks.
+    await service.runTo(6.125);
     void node.stop();
     await service.runTo(19.96);
     await service.finish((service.leader.raft as RaftNode).resign(node.ip));

@@ -34,8 +34,8 @@ export async function bundle(paths, mutated) {
     define: { 'import.meta': 'mutation.meta' },
     // Removes the branches of the mutants that are not kept.
     minifySyntax: true,
-    // The NestJS module names schedules after their classes.
-    keepNames: process.env.MUTATION_PART === 'nestjs',
+    // The NestJS module names schedules after their classes, and the tests of stderr look for stack frames.
+    keepNames: ['nestjs', 'node'].includes(process.env.MUTATION_PART),
     plugins: [
       { name: 'mutants', setup: ({ onLoad }) => onLoad({ filter: /\/src\/.*\.ts$/ }, load) },
       { name: 'urls', setup: ({ onLoad }) => onLoad({ filter: /\/test\/.*\.ts$/ }, loadWithOwnUrl) },
