@@ -14,10 +14,12 @@ const MISTAKES: readonly Mistake[] = [
   {
     cause: 'an unexpanded variable',
     part: /\$\{.+\}|^\$[A-Z_][A-Z\d_]*$/,
-    whole: /^(?:\$\{[^}]+\}+|\$[A-Z]+(?:_[A-Z\d]+)+)$/,
+    whole: /^(?:\$\{[^}]+\}+|\$[A-Z]+(?:_[A-Z\d]+)+|\$[a-z]+(?:_[a-z\d]+)+)$/,
   },
   // The syntax of cmd.exe. A random password between two percent signs has mixed case, or digits and no underscore.
   { cause: 'an unexpanded variable', whole: /^%(?:[A-Z]+(?:_[A-Z\d]+)*|[a-z]+(?:_[a-z\d]+)+)%$/ },
+  // The syntax of Ansible and Helm.
+  { cause: 'an unexpanded template', whole: /^\{\{[^}]+\}\}$/ },
   // systemd and `docker run --env-file` keep the comment in `NAME= # generate one` as the value.
   { cause: 'a comment', whole: /^#.*\s/ },
   { cause: 'a byte order mark', part: /^\uFEFF/ },
