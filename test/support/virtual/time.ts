@@ -3,6 +3,9 @@ import { settle } from '../promises.js';
 
 const WALL_START = 1_700_000_000_000;
 
+/** A process that reads its clock this often at one instant is considered to be in a busy loop. */
+const MAX_READS = 1_000_000;
+
 interface Timer {
   readonly due: number;
   readonly run: () => void;
@@ -26,13 +29,27 @@ export class VirtualProcess implements Clock {
   #suspendedAt: number | null = null;
   #lostMs = 0;
   #wallAheadMs = 0;
+  #readAt = 0;
+  #reads = 0;
 
   constructor(time: () => number) {
     this.#time = time;
   }
 
   now(): number {
+    this.#countRead();
     return (this.#suspendedAt ?? this.#time()) - this.#lostMs;
+  }
+
+  /**
+   * A loop that yields only once some time has passed never yields on virtual time, so not even the test's
+   * timeout would end it. The clock keeps throwing afterward, so that the test fails.
+   */
+  #countRead(): void {
+    if (this.#reads > MAX_READS)
+      throw new Error(`virtual time is stuck in a busy loop at ${this.#readAt} ms`);
+    this.#reads = this.#time() === this.#readAt ? this.#reads + 1 : 1;
+    this.#readAt = this.#time();
   }
 
   wallNow(): number {
