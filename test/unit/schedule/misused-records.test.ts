@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { inKubernetes, inMongo, Replica, type SharedRecord } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
-import { afterAll, afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
+import { cleanups } from '../../support/cleanups.js';
 import { World } from '../../support/virtual/time.js';
 
 afterEach(() => void vi.unstubAllEnvs());
@@ -48,9 +49,13 @@ function offline(record: SharedRecord): SharedRecord {
   });
 }
 
-const directory = mkdtempSync(join(tmpdir(), 'raftbeat-'));
-for (const name of ['token', 'ca.crt']) writeFileSync(join(directory, name), 'unused');
-afterAll(() => rmSync(directory, { recursive: true }));
+/** Creates the directory of a pod's service account. */
+function serviceAccount(): string {
+  const directory = mkdtempSync(join(tmpdir(), 'raftbeat-'));
+  for (const name of ['token', 'ca.crt']) writeFileSync(join(directory, name), 'unused');
+  cleanups.push(() => rmSync(directory, { recursive: true }));
+  return directory;
+}
 
 const methods = { findOne: vi.fn(), insertOne: vi.fn(), updateOne: vi.fn() };
 const wrappers = { one: { ...methods }, other: { ...methods } };
@@ -58,7 +63,7 @@ const wrappers = { one: { ...methods }, other: { ...methods } };
 test.each<[string, (namespace: 'one' | 'other', name: string) => SharedRecord]>([
   ['inMongo', (namespace, name) => inMongo(Object.assign({ namespace }, methods), name)],
   ['inMongo on a wrapped collection', (namespace, name) => inMongo(wrappers[namespace], name)],
-  ['inKubernetes', (namespace, name) => inKubernetes(name, { namespace, directory })],
+  ['inKubernetes', (namespace, name) => inKubernetes(name, { namespace, directory: serviceAccount() })],
 ])("a second call of %s with the lease's name gets one warning", async (_, open) => {
   vi.stubEnv('KUBERNETES_SERVICE_HOST', '127.0.0.1');
   const warningsFor = async (record: SharedRecord) =>
