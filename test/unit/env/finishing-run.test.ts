@@ -1,10 +1,11 @@
 // Real stores in a temporary directory, with a virtual clock.
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Clock, RaftError } from 'raftbeat';
+import { type Clock, MemoryStore, RaftError } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 import { schedule } from 'raftbeat/schedule';
 import { afterEach, expect, test, vi } from 'vitest';
+import { StopNotice } from '../../../src/env/stop-notice.js';
 import { cleanups } from '../../support/cleanups.js';
 import { gate } from '../../support/promises.js';
 import { makeDirectory } from '../../support/temp-directory.js';
@@ -87,4 +88,18 @@ test('a start removes the notice of a process that was killed', async () => {
   writeFileSync(notice, '');
   await replace().started;
   await expect.poll(() => existsSync(notice), PATIENCE).toBe(false);
+});
+
+test.skipIf(process.platform === 'win32')('the notice is empty, and only its owner can read it', async () => {
+  const { old, end, notice } = await running();
+  const stopped = old.stop();
+  await expect.poll(() => existsSync(notice), PATIENCE).toBe(true);
+  const { size, mode } = statSync(notice);
+  expect([size, mode & 0o777]).toEqual([0, 0o600]);
+  end.open();
+  await stopped;
+});
+
+test('a store without a file has no notice', () => {
+  expect(StopNotice.beside(new MemoryStore())).toBeNull();
 });
