@@ -30,6 +30,7 @@ test.each([
   ['0 0 10 ? * 1', '0 0 10 ? * SUN', '01-10T10:00'],
   ['0 0 10 ? * 2-6', '0 0 10 ? * MON-FRI', '01-05T10:00'],
   ['0 0 10 ? * 1-1', '0 0 10 ? * SUN', '01-10T10:00'],
+  ['0 0 10 ? * 1-1/10', '0 0 10 ? * SUN', '01-10T10:00'],
   ['0 0 10 ? * 6L', '0 0 10 ? * FRIL', '01-29T10:00'],
   ['0 0 10 ? * 6#3', '0 0 10 ? * FRI#3', '01-15T10:00'],
   [' 0  10 ? * 6\n', '0 10 ? * FRI', '01-08T10:00'],
@@ -67,13 +68,17 @@ test.each([
   expect(times(accepted(suggestions(cron).at(-1)!))).toEqual(times(stored));
 });
 
-test.each(['0 10 * * ? 2027', '0 10 ? * 9 *'])(
+test.each(['0 10 * * ? 2027', '0 10 ? * 9 *', '0 10 ? * 0 *'])(
   '%j gets no suggestion that would run at other times',
   (cron) => {
     expect(suggestions(cron)).toEqual([]);
     expect(refusal(cron)).toContain('AWS');
   },
 );
+
+test('a stray space gets no suggestion with seven fields', () => {
+  expect(suggestions('0 * /5 * * * *')).toEqual(['0 */5 * * * *']);
+});
 
 test.each(['0 0 22 1/1 * ? 2027', '0 0 22 1/1 * ? 2027-2030', '0 0 22 1/1 * ? */2'])(
   '%j is refused for its year, with no suggestion that would run in other years',
@@ -83,7 +88,7 @@ test.each(['0 0 22 1/1 * ? 2027', '0 0 22 1/1 * ? 2027-2030', '0 0 22 1/1 * ? */
   },
 );
 
-test.each(['0 0 22 * * ? * *', '0 0 22 * * ? 5', '0 0 22 * * ? root', '0 0 25 * * *'])(
+test.each(['0 0 22 * * ? * *', '0 0 22 * * ? 5', '0 0 22 * * ? backup-2027.sh', '0 0 25 * * *'])(
   'the refusal of %j does not blame a year',
   (cron) => {
     expect(refusal(cron)).not.toContain('seventh field');
@@ -130,6 +135,7 @@ test.each([
   '0 3 1-8 * MON',
   '0 3 1-7,15 * MON',
   '0 3 1-31/2 * MON',
+  '0 3 */10,15 * MON',
   '0 /5 * * *',
 ])('%j is accepted', (cron) => {
   expect(accepted(cron).cron).toBe(cron);

@@ -43,7 +43,7 @@ describe('the warning about the volume of writes', () => {
     expect(warningsFor(kB, every(seconds))).toEqual([
       [
         expect.toSatisfy((second: number) => second <= 120),
-        expect.stringMatching(/^schedule "outbox".* Give this schedule a record of its own/),
+        expect.stringMatching(/^schedule "outbox".* 500 MB a day.* Give this schedule a record of its own/),
       ],
     ]);
   });

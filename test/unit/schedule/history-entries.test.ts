@@ -1,6 +1,12 @@
 import type { ScheduleAttempt } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { attemptsOf, entryOf, recentOf, withRecent } from '../../../src/schedule/state/recent.js';
+import {
+  attemptsOf,
+  entryOf,
+  recentOf,
+  withLateEntry,
+  withRecent,
+} from '../../../src/schedule/state/recent.js';
 import { INITIAL, type Run } from '../../../src/schedule/state/state.js';
 import { wallMs } from '../../support/schedules/schedule-cluster.js';
 import { storedRun } from '../../support/schedules/stored-state.js';
@@ -23,6 +29,7 @@ describe("after a former leader's late success,", () => {
 
   test.each([
     ['an earlier attempt', entry(20, RUNNING), 7],
+    ['another attempt with the same number', entry(20, { ...RUNNING, attempt: 2 }), 7],
     ['an attempt of another run', entry(10, { ...RUNNING, attempt: 3 }), 7],
     ['a manual run for the same time', entry(20, { ...RUNNING, attempt: 3, isManual: true }), 7],
     ['a retry whose leader has resigned', entry(20, { ...RUNNING, attempt: 3 }), null],
@@ -59,4 +66,37 @@ test('a run with many retries keeps its last two attempts beside five lost runs'
     failed[2],
     entry(60, retry),
   ]);
+});
+
+test.each([
+  { startedAtMs: wallMs(21) },
+  { scheduledAtMs: wallMs(10) },
+  { attempt: 2 },
+  { isManual: true },
+] as const)('a result does not replace an entry that differs in %j', (change) => {
+  const other = entry(20, { ...RUNNING, ...change });
+  expect(historyAfter(storedRun(20, { result: 'failed' }), [other])).toEqual([other]);
+});
+
+test('a late result completes its own entry, once', () => {
+  const [late, notes] = [storedRun(10, { result: 'failed' }), { instance: 'web-1' }];
+  const state = withLateEntry({ ...INITIAL, recent: [entry(10, RUNNING), entry(20)] }, late, notes)!;
+  expect(recentOf(state)).toEqual([entry(10, { result: 'failed' }), entry(20)]);
+  expect(withLateEntry(state, late, notes)).toBeNull();
+});
+
+test.each([
+  [{}, [undefined, true, undefined]],
+  [{ wasAborted: true }, [undefined, undefined, undefined]],
+] as const)('only a complete success supersedes the failures of its run (%j)', (notes, flags) => {
+  const failed = [10, 20].map((seconds) => entry(seconds, { result: 'failed' }));
+  const history = historyAfter(storedRun(20, { attempt: 2 }), [
+    ...failed,
+    { ...entry(20, { attempt: 2 }), ...notes },
+  ]);
+  expect(history.map(({ isSuperseded }) => isSuperseded)).toEqual(flags);
+});
+
+test('an entry with an invalid end is ignored', () => {
+  expect(recentOf({ recent: [{ ...entry(10), finishedAtMs: 'soon' }, entry(20)] })).toEqual([entry(20)]);
 });

@@ -15,6 +15,7 @@ function runAgain(cluster: ScheduleCluster, time: string | number) {
 describe('an operator who asks for a failed run', () => {
   test.each([
     ['during a default backoff', {}, 10.2, 10, [10, 10]],
+    ['during the backoff of maxAttempts', { maxAttempts: 3 }, 10.2, 10, [10, 10]],
     ['during a configured wait', { retryDelaysMs: [60_000] }, 12, 10, [10, 10]],
     ['after the last attempt', { maxAttempts: 1 }, 12, 10, [10, 10]],
     ['while another run waits', {}, 10.2, 0, [10, 10, 0]],
@@ -25,6 +26,14 @@ describe('an operator who asks for a failed run', () => {
     await cluster.runTo(19);
     expect(cluster.ticks()).toEqual(ticks);
   });
+});
+
+test('an earlier run can be requested while another is in progress, and follows it', async () => {
+  const { cluster } = singleNode({}, (_, peer) => delay(peer, 3_000));
+  await cluster.runTo(11);
+  await runAgain(cluster, wallMs(0));
+  await cluster.runTo(19);
+  expect(cluster.ticks()).toEqual([10, 0]);
 });
 
 describe('an operator cannot double a run that', () => {

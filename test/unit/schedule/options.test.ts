@@ -115,6 +115,7 @@ test('schedule() on a replica requires the `record` option, and the error does n
 test.each([
   [{ tz: 'Europe/Berlin' }, 'schedule has no option "tz"; did you mean "timeZone"?'],
   [{ runLeaseMS: 1 }, 'schedule has no option "runLeaseMS"; did you mean "runLeaseMs"?'],
+  [{ catchUpp: 1 }, 'schedule has no option "catchUpp"; did you mean "catchUp"?'],
   [{ timeout: 5 }, 'schedule has no option "timeout"; did you mean "timeoutMs"?'],
   [
     { retryLimit: 0 },

@@ -3,7 +3,7 @@ import type { SharedRecord } from 'raftbeat/replicas';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import { fail, hang } from '../../support/schedules/schedule-cluster.js';
+import { fail, hang, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, type Job, KINDS, type Kind } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 import { sweepOr } from '../../support/sweeps.js';
@@ -109,10 +109,12 @@ describe.each(sweepOr<readonly Kind[]>(KINDS, ['replicas']))("a former leader's 
 test('a leased run is stored again in a fresh state from a leader that never saw it', async () => {
   const { service, signal } = await detached('replicas', (_, instance) => instance.work(15_000));
   const document = JSON.parse(service.record.value ?? '');
-  Object.assign(document.schedules.report, { run: null, writeId: 'fresh' });
+  const cursorMs = wallMs(1);
+  Object.assign(document.schedules.report, { run: null, writeId: 'fresh', cursorMs });
   service.record.value = JSON.stringify(document);
   await service.runTo(25);
   expect([signal.aborted, service.leader.status.lastRun?.result]).toEqual([false, 'succeeded']);
+  expect(JSON.parse(service.record.value).schedules.report.cursorMs).toBe(cursorMs);
 });
 
 test('a leased run keeps its retry if it times out just after the state is deleted', async () => {

@@ -69,3 +69,28 @@ test('an ended run lease stays ended, and leaves no timer', async () => {
   await world.advance(10_000);
   expect([lease.isHeld, lease.hasExpired, checkedAt()]).toEqual([false, false, []]);
 });
+
+test('a suspend of the machine counts toward the expiry', async () => {
+  const { world, clock, lease } = start();
+  lease.detach();
+  clock.suspend();
+  await world.advance(7_700);
+  clock.resume();
+  expect(lease.hasExpired).toBe(true);
+});
+
+test.each([
+  [[2_249], null],
+  [[2_250], 2_000],
+  [[1_250, 1_500], 2_250],
+])('blocks of %j ms are blamed once they exceed a quarter of the lease', async (blocks, blockedMs) => {
+  const { world, clock, lease } = start();
+  lease.detach();
+  for (const ms of blocks) {
+    await world.advance(500);
+    clock.stall();
+    await world.advance(ms);
+    clock.resume();
+  }
+  expect(lease.blockedMs).toBe(blockedMs);
+});

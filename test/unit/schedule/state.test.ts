@@ -56,14 +56,14 @@ test.each([
   );
 });
 
-test('isSameWrite is false for states that differ in writeId, pausedAtMs or requestedRunAtMs', () => {
-  const changes = [{}, { writeId: 'other' }, { pausedAtMs: 1 }, { requestedRunAtMs: undefined }];
-  expect(changes.map((change) => isSameWrite(STATE, { ...STATE, ...change }))).toEqual([
-    true,
-    false,
-    false,
-    false,
-  ]);
+test.each([
+  [{}, true],
+  [{ writeId: 'other' }, false],
+  [{ pausedAtMs: 1 }, false],
+  [{ requestedRunAtMs: 31 }, false],
+  [{ canceled: 'first' }, false],
+])('after the change %j, isSameWrite() is %s', (change, isSame) => {
+  expect(isSameWrite(STATE, { ...STATE, ...change })).toBe(isSame);
 });
 
 test.each([
@@ -131,4 +131,18 @@ describe('the outcome of an attempt', () => {
       isStored ? outcome : undefined,
     );
   });
+});
+
+test.each<[string, Partial<Run>, boolean | undefined, boolean]>([
+  ['a retry that succeeded', {}, undefined, true],
+  ['a retry that returned after its signal was aborted', {}, true, false],
+  ['a retry that failed', { result: 'failed' }, false, false],
+  ['the same attempt', { attempt: 2 }, false, false],
+  ['an earlier attempt', { attempt: 1 }, false, false],
+])('only a complete retry replaces a stored success (%s)', (_, change, wasAborted, isStored) => {
+  const run: Run = { ...RUN, attempt: 2, result: 'succeeded' };
+  const outcome = { ...run, attemptId: 'other', attempt: 3, ...change };
+  expect(withOutcome({ ...STATE, run }, outcome, CALENDAR, wasAborted)?.run).toEqual(
+    isStored ? outcome : undefined,
+  );
 });

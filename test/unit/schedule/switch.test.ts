@@ -34,3 +34,13 @@ test.each<[string, Partial<typeof SWITCH>, number]>([
   const state = { ...withDefinition(INITIAL, oldId, 0, 0), cursorMs };
   expect(replacesFromMs(registration, state, seen.activeSinceMs)).toBe(expected);
 });
+
+test.each([
+  ['counts from the switch if no run was due', 5_000, 5_000],
+  ['resumes where the old one stopped if a run was due', 10_000, 0],
+])('a new spelling %s', (_, activeSinceMs, expected) => {
+  const seen = { registeredAtMs: activeSinceMs, activeSinceMs };
+  const registration = { calendar: new Calendar('10 * * * * 0-6', 'UTC'), seen, failoverMs: 1_000 };
+  const state = withDefinition(INITIAL, new Calendar('10 * * * * *', 'UTC').id, 0, 0);
+  expect(replacesFromMs(registration as Registration, state, activeSinceMs)).toBe(expected);
+});

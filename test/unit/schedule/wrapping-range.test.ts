@@ -24,7 +24,12 @@ test.each([
   '0 25-2 * * *',
   '0 0 5-0 * *',
   '0 22-2/0 * * *',
+  '0 22-2-3 * * *',
   '22-2 * * *',
 ])('the error for "%s" does not blame a wrapping range', (cron) =>
   expect(() => new Calendar(cron, 'UTC')).toThrow(/^(?!.*wrap around).*cannot parse/),
 );
+
+test('the error names every wrapping range', () => {
+  expect(() => new Calendar('50-10 22-2 * * *', 'UTC')).toThrow(/22-2 as 22-23,0-2 and 50-10 as 50-59,0-10$/);
+});

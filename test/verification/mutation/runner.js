@@ -27,7 +27,8 @@ const TESTS = {
     /^unit\/(host\/(?!bad-member|recurring-faults).*|jobs\/(failures|group-handover|successor|successor-rule))\.test\.ts$/,
   auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
   bus: /^unit\/(transports\/(bus-link|bus-secret|nats-.*|pubsub|redis-.*|required-authentication|silences)|env\/bus-secret)\.test\.ts$/,
-  schedule: /^unit\/(schedule\/(?!cost|copies).*|observe\/(truthful-reports|unreadable-state))\.test\.ts$/,
+  schedule:
+    /^unit\/(schedule\/(?!cost|copies).*|observe\/(page-reruns|truthful-reports|unreadable-state))\.test\.ts$/,
   // The service account tests need the real API client, which the fake server of the other files replaces.
   replicas:
     /^unit\/(replicas\/(?!kubernetes-service-account).*|jobs\/(every-elector|several-failing)|schedule\/(misused-records|start-jobs))\.test\.ts$/,
