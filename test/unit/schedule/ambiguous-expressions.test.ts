@@ -17,7 +17,7 @@ function refusal(cron: string, timeZone?: string): string {
   try {
     accepted(cron, timeZone);
   } catch (error) {
-    expect(error).toMatchObject({ code: 'BAD_OPTION' });
+    expect(error).toMatchObject({ code: 'BAD_OPTION', message: expect.stringMatching(/^(cron|timeZone): /) });
     return (error as Error).message;
   }
   throw new Error(`"${cron}" was accepted`);

@@ -71,7 +71,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
   });
 
   slowTest.each([
-    ['7,9 * * * * *', [expect.stringContaining(`run for ${iso(47)};`)]],
+    ['7,9 * * * * *', [expect.stringMatching(`run for ${iso(47)}; .* or this definition of it`)]],
     ['9,13 * * * * *', []],
   ])(
     'if a new cron expression adds a run before the last completed run, the added run is reported as skipped (expression: %s)',

@@ -100,3 +100,11 @@ test.each([
 test('an entry with an invalid end is ignored', () => {
   expect(recentOf({ recent: [{ ...entry(10), finishedAtMs: 'soon' }, entry(20)] })).toEqual([entry(20)]);
 });
+
+test('a first attempt keeps five earlier successes, and no more', () => {
+  const successes = [10, 20, 30, 40, 50, 60].map((seconds) => entry(seconds));
+  expect(historyAfter(storedRun(70, RUNNING), [...successes, entry(70, RUNNING)])).toEqual([
+    ...successes.slice(1),
+    entry(70, RUNNING),
+  ]);
+});

@@ -35,6 +35,7 @@ const statesOf = (lists: readonly string[], padding = '') =>
 
 test.each([
   [['ssss', 's', 'ff'], 5, ['ss', 's', 'ff']],
+  [['ssss', 'sss'], 4, ['ss', 'ss']],
   [['fss', 'sfs'], 4, ['fs', 'fs']],
   [['fss', 'ss'], 3, ['fs', 's']],
   [['f', 'r', 's'], 2, ['f', '', 's']],

@@ -57,6 +57,10 @@ test.each([
   ]);
 });
 
+test('the error for an invalid option quotes its value', async () => {
+  await expect(new ScheduleCluster().add({ maxAttempts: 1.5 })).rejects.toThrow(/got 1\.5$/);
+});
+
 test('the error for a pool that is passed as `record` does not reveal its password', async () => {
   await expect(new ScheduleCluster().add({ record: { password: 'hunter2' } as never })).rejects.toMatchObject(
     {
@@ -93,6 +97,7 @@ test('schedule() rejects a duplicate name until the first schedule has stopped',
 
 test.each<[string, (node: never) => Promise<void>]>([
   ['raft', () => schedule({} as never, { name: 'report', cron: '@daily' }, () => {})],
+  ['raft', () => schedule(undefined as never, { name: 'report', cron: '@daily' }, () => {})],
   ['options', (node) => schedule(node, null as never, () => {})],
   ['options', (node) => schedule(node, '@daily' as never, () => {})],
   ['job', (node) => schedule(node, { name: 'report', cron: '@daily' }, undefined as never)],

@@ -227,6 +227,14 @@ test('earlier failures to renew do not shorten the attempts to store a result', 
   expect([service.unrecorded, service.starts.length]).toEqual([[], 1]);
 });
 
+test('a leader that cannot store a result reports an error, and not the warning of a former leader too', async () => {
+  const { service, node } = await running(THREE, lasts(3_000));
+  vi.spyOn(node, 'publish').mockRejectedValue(new RaftError('TOO_LARGE', 'the registry is full'));
+  await service.runTo(15);
+  expect(service.codes).toContain('SCHEDULE_STATE_FAILED');
+  expect(service.messages('RECORD_UNAVAILABLE')).toEqual([]);
+});
+
 describe('a holder that is cut off', () => {
   test('says once that it cannot renew, and finishes the run', async () => {
     const { service, node, signal } = await running(THREE, lasts(45_000));

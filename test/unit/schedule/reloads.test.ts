@@ -42,6 +42,16 @@ describe.each(kindsOr('replicas'))('on %s that keep reloading a schedule,', (kin
     expect(service.ticks).toEqual([40]);
   });
 
+  test('without a run lease, the leader reports the retry that waits for a call that hangs', async () => {
+    const service = await elected(kind, { usesRecord: true });
+    void keepReloading(service.leader, { runLeaseMs: 0 }, hang);
+    await service.runTo(30);
+    const overdue = service.messages('SCHEDULE_OVERDUE');
+    expect(new Set(overdue)).toEqual(
+      new Set([expect.stringContaining(`${iso(20)}; the previous run has not ended`)]),
+    );
+  });
+
   test('the leader keeps reporting a run that hangs', async () => {
     const service = await elected(kind, { usesRecord: true });
     void keepReloading(service.leader, {}, hang);

@@ -251,6 +251,17 @@ test('a holder that cannot renew warns once, and is aborted before the run lease
   expect(service.codes).toEqual([]);
 });
 
+test('a re-elected holder that cannot renew does not claim that the schedule cannot start a run', async () => {
+  const { service, holder, resign, signal } = await running('groups', hang);
+  await resign();
+  await service.runTo(7);
+  await service.finish((service.leader.raft as RaftGroup).resign(holder.ip));
+  service.isRecordDown = true;
+  await service.runTo(11);
+  expect([service.leader, signal.aborted, service.codes]).toEqual([holder, false, []]);
+  expect(service.messages('RECORD_UNAVAILABLE')).toEqual([expect.stringContaining('cannot renew')]);
+});
+
 test('renewals resume promptly after an outage', async () => {
   const { service, holder, resign, signal } = await running('replicas');
   const heal = cutOff(holder);
@@ -349,6 +360,7 @@ test("aborting the schedule's signal lets the attempt finish", async () => {
   await service.runTo(22);
   expect([signal.aborted, service.starts.length, service.codes]).toEqual([false, 1, []]);
   expect(service.leader.status.lastRun?.result).toBe('succeeded');
+  expect(service.messages('STOP_DELAYED')).toEqual([]);
 });
 
 test('a host that has left the group still waits for its run when it stops', async () => {

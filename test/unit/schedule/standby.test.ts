@@ -178,3 +178,14 @@ test("a follower does not report the old stack's last run as skipped", async () 
   await service.runTo(60);
   expect({ ticks: service.ticks, codes: service.codes }).toEqual({ ticks: [50], codes: [] });
 });
+
+test('a standby reports no skipped run when the live stack gets its expression', async () => {
+  const service = emptyService();
+  const reload = new AbortController();
+  const blue = launch(service, 'blue', { ...LATE, signal: reload.signal }, true);
+  launch(service, 'green', EARLY, false);
+  await service.runTo(75);
+  reload.abort();
+  await service.add(EARLY, undefined, blue).runTo(115);
+  expect([service.ticks, service.codes]).toEqual([[60, 110], []]);
+});
