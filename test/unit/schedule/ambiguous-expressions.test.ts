@@ -155,6 +155,16 @@ test.each([
   },
 );
 
+test.each('ACT ART AST BST CST ECT EST HST IST MST NST PST SST'.split(' '))(
+  'every region that the refusal of %s names is accepted',
+  (zone) => {
+    const message = refusal('0 9 * * *', zone);
+    expect(message).toMatch(/such as "\w+\/[^"]+"( or "[^"]+")*\./);
+    for (const [, region] of [...message.matchAll(/"([^"]*)"/g)].slice(1))
+      expect(accepted('0 9 * * *', region).timeZone).toBe(region);
+  },
+);
+
 test.each(['utc', 'UCT', 'GMT', 'CET', 'EET', 'MET', 'WET', 'PRC', 'ROC', 'ROK', 'Europe/London'])(
   'the time zone %s is accepted',
   (timeZone) => {

@@ -38,7 +38,9 @@ test.each(
   }).flatMap(([option, values]) => values.map((value) => [option, value] as const)),
 )('schedule() rejects an invalid option without waiting for a leader (%s: %j)', async (option, value) => {
   const options = { [option]: value } as Partial<ScheduleOptions>;
-  await expect(new ScheduleCluster([A, B, C]).add(options)).rejects.toMatchObject(badOption(option));
+  const added = new ScheduleCluster([A, B, C]).add(options);
+  await expect(added).rejects.toMatchObject(badOption(option));
+  await expect(added).rejects.not.toThrow('expected ,');
 });
 
 test.each([
@@ -144,4 +146,17 @@ test('an unknown option that is undefined is accepted', () => {
   const cluster = new ScheduleCluster();
   void cluster.add({ tz: undefined } as never);
   expect(cluster.node(A).metrics().schedules).toHaveLength(1);
+});
+
+test.each(
+  Object.entries({
+    timeZone: ['zone', 'utcOffset'],
+    cron: ['pattern', 'cronTime', 'every', 'interval'],
+    maxAttempts: ['attempts', 'retry', 'retries', 'maxRetries'],
+    retryDelaysMs: ['backoff', 'retryDelay'],
+    firstRun: ['runOnInit', 'immediately'],
+  }),
+)('the names that other schedulers have for %s are translated', async (option, names) => {
+  for (const name of names)
+    await expect(new ScheduleCluster().add({ [name]: 1 })).rejects.toThrow(`did you mean "${option}"?`);
 });
