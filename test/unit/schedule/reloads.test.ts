@@ -42,7 +42,7 @@ describe.each(kindsOr('replicas'))('on %s that keep reloading a schedule,', (kin
     expect(service.ticks).toEqual([40]);
   });
 
-  test('without a run lease, the leader reports the retry that waits for a call that hangs', async () => {
+  test('without a run lease, the leader reports the run that waits for a call that hangs', async () => {
     const service = await elected(kind, { usesRecord: true });
     void keepReloading(service.leader, { runLeaseMs: 0 }, hang);
     await service.runTo(30);
