@@ -15,9 +15,10 @@ await raft.start();
 
 const cron = process.env['REPORT_CRON'] ?? '0 3 * * *';
 // node-cron defaults to the host's time zone; `schedule` defaults to UTC.
+// A crash during a run blocks the schedule for a minute, so a job that runs every second can miss over 60 runs.
 await schedule(
   raft,
-  { name: 'report', cron, timeZone: 'Europe/Berlin', catchUp: 60 },
+  { name: 'report', cron, timeZone: 'Europe/Berlin', catchUp: 300 },
   ({ scheduledAt, attempt }) => {
     console.log(`report for ${scheduledAt.toISOString()}, attempt ${attempt}`);
   },

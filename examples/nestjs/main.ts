@@ -25,7 +25,8 @@ import {
 
 @Injectable()
 class ReportService {
-  @Cron(process.env['REPORT_CRON'] ?? '0 3 * * *', { catchUp: 60 })
+  // A crash during a run blocks the schedule for a minute, so a job that runs every second can miss over 60 runs.
+  @Cron(process.env['REPORT_CRON'] ?? '0 3 * * *', { catchUp: 300 })
   send({ scheduledAt, attempt }: ScheduleContext): void {
     console.log(`report for ${scheduledAt.toISOString()}, attempt ${attempt}`);
   }

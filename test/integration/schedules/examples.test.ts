@@ -1,10 +1,18 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Run, runExample } from '../../support/runs.js';
 import { Fleet, gapsIn } from './fleet.js';
 
-const ENV = { REPORT_CRON: '* * * * * *', RAFTBEAT_TIMEOUT_MS: '2000' };
+const ENV = {
+  REPORT_CRON: '* * * * * *',
+  // A NestJS run has only one attempt, so a lost lease could lose the run.
+  RAFTBEAT_TIMEOUT_MS: String(STEADY_TIMEOUT_MS),
+  PORT: '0',
+};
+const NEST_ENV = { ...ENV, TSX_TSCONFIG_PATH: 'examples/nestjs/tsconfig.json' };
 
 const reports = ({ output }: Fleet): string[] => output.match(/report for \S+Z, attempt \d+/g) ?? [];
 const ticks = (fleet: Fleet): number[] =>
@@ -13,22 +21,17 @@ const caughtUp = (fleet: Fleet, now = Date.now()) =>
   fleet.until(() => ticks(fleet).some((tick) => tick > now));
 
 function expectEachTickOnce(fleet: Fleet): void {
-  expect(gapsIn(ticks(fleet)), fleet.output).toEqual([]);
-  expect(new Set(reports(fleet)).size, fleet.output).toBe(reports(fleet).length);
+  expect(gapsIn(ticks(fleet)), `runs are missing from\n${fleet.output}`).toEqual([]);
+  expect(new Set(reports(fleet)).size, `an attempt is repeated in\n${fleet.output}`).toBe(
+    reports(fleet).length,
+  );
 }
 
 test('the NestJS example survives two rolling deploys', async () => {
   const addresses = await freeAddresses(6);
   const [members, apis] = [addresses.slice(0, 3), addresses.slice(3)];
   const fleet = new Fleet(members, (instance, env) =>
-    runExample('nestjs/main.ts', [], {
-      ...env,
-      ...ENV,
-      // A run has only one attempt here, so a lost lease could lose the run.
-      RAFTBEAT_TIMEOUT_MS: String(STEADY_TIMEOUT_MS),
-      PORT: apis[instance]?.split(':')[1],
-      TSX_TSCONFIG_PATH: 'examples/nestjs/tsconfig.json',
-    }),
+    runExample('nestjs/main.ts', [], { ...env, ...NEST_ENV, PORT: apis[instance]?.split(':')[1] }),
   );
   const gate = ['dist/cli/main.js', 'state', '--voters', ...members.map((member) => `http://${member}`)];
   await Promise.all([0, 1, 2].map((instance) => fleet.start(instance).says(/listening/)));
@@ -62,3 +65,27 @@ test('the node-cron example catches up on runs that became due during a failover
   await caughtUp(fleet);
   expectEachTickOnce(fleet);
 });
+
+test.each([
+  ['node-cron.ts', ENV],
+  ['nestjs/main.ts', NEST_ENV],
+])(
+  'after a crash during a run, %s makes up the runs that waited for the run lease',
+  async (example, settings) => {
+    const fleet: Fleet = new Fleet(await freeAddresses(3), (_, env) =>
+      runExample(example, [], {
+        ...env,
+        ...settings,
+        NODE_OPTIONS: `--import ${new URL('crash-in-run.mjs', import.meta.url)}`,
+        CRASH_FILE: join(fleet.directory, 'crash'),
+      }),
+    );
+    const runs = [0, 1, 2].map((instance) => fleet.start(instance));
+    await caughtUp(fleet);
+    writeFileSync(join(fleet.directory, 'crash'), '');
+    await Promise.race(runs.map((run) => run.ends()));
+    await caughtUp(fleet);
+    await caughtUp(fleet);
+    expectEachTickOnce(fleet);
+  },
+);
