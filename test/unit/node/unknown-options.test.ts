@@ -208,3 +208,10 @@ describe.each(['node', 'group', 'replica'] as const)('on a %s that knows its lea
     },
   );
 });
+
+test('only mayLead gets the advice to use priority 0', () => {
+  expect(() => new RaftNode({ ip: 'a', mayLead: () => false } as never)).toThrow(
+    /mayLead.*only for replicas.*priority: 0/,
+  );
+  expect(() => new RaftNode({ ip: 'a', colour: 'red' } as never)).toThrow(/^(?!.*priority: 0).*colour/s);
+});

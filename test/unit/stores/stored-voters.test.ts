@@ -1,6 +1,6 @@
 // A static list must not omit the voters that could elect a leader by themselves.
 import { join } from 'node:path';
-import { type Member, MemoryNetwork, MemoryStore, RaftNode, type RaftStore, recoverCluster } from 'raftbeat';
+import { type Member, MemoryNetwork, MemoryStore, RaftNode, recoverCluster } from 'raftbeat';
 import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { RaftHost, recoverGroups } from 'raftbeat/host';
 import { LmdbStore } from 'raftbeat/lmdb';
@@ -36,10 +36,11 @@ function optionsOf(members: Members) {
   return { ip: A, members, transport: new MemoryNetwork().transport(), logger };
 }
 
-function nodeKind(fixture: string, Store: new (path: string) => RaftStore) {
+function nodeKind(fixture: string, Store: typeof FileStore | typeof LmdbStore) {
   const store = () => new Store(join(directory, 'a'));
   return {
     fixture,
+    store,
     create: (members: Members, registry = false) =>
       new RaftNode({ ...optionsOf(members), store: store(), registry }),
     async saveState() {
@@ -56,6 +57,7 @@ const FILE = nodeKind('state', FileStore);
 
 const HOST = {
   fixture: 'groups',
+  store: () => new FileGroupStore(directory),
   create: (members: Members) => new RaftHost({ ...optionsOf(members), store: new FileGroupStore(directory) }),
   async saveState() {
     const store = new FileGroupStore(directory);
@@ -140,13 +142,19 @@ describe.each([FILE, nodeKind('lmdb', LmdbStore), HOST])('the store of the kind 
     await first.start();
     await (first instanceof RaftHost ? first.group('g') : first).elect();
     await first.stop();
-    const store =
-      kind === HOST
-        ? new FileGroupStore(directory)
-        : new (kind === FILE ? FileStore : LmdbStore)(join(directory, 'a'));
+    const store = kind.store();
     cleanups.push(() => store.close());
     await store.open(A);
     expect(store.internalVoters.ids).toEqual([A]);
+  });
+
+  test.each([[A], [[A, 7]]])('refuses to start with the damaged voters %j', async (voters) => {
+    await kind.saveState();
+    const store = kind.store();
+    await store.open(A);
+    await store.internalVoters.replace(voters as never);
+    await store.close();
+    await expect(kind.create([A]).start()).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
   });
 
   test('reads the voters that 1.0.0-rc.14 has stored', async () => {

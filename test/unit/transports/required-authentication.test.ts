@@ -50,6 +50,8 @@ const UNEXPANDED = [
   `\${{ secrets.RAFTBEAT }}`,
   '$RAFTBEAT_SECRET',
   '$raftbeat_secret',
+  '$BILLING_K8S_SECRET_2',
+  '$billing_k8s_secret_2',
   '{{ raftbeat_secret }}',
   '"{{ .Values.raftbeat.secret }}"',
   '$(openssl rand -hex 32)',
@@ -57,6 +59,8 @@ const UNEXPANDED = [
   '`openssl rand -hex 32`',
   '%RAFTBEAT_SECRET%',
   '%raftbeat_secret%',
+  '%BILLING_K8S_SECRET_2%',
+  '%billing_k8s_secret_2%',
   '# generate with openssl rand -hex 32',
   `'\${RAFTBEAT_SECRET}' # from the vault`,
 ];
@@ -70,6 +74,7 @@ const RANDOM = [
   '{{ prefix }}-6f1c0b7e9a24d835-{{ suffix }}',
   '#k3$Vq9%Lw2@xT7!mZ4p',
   '%f3Kq81LwzT7mZ4pXc9%',
+  '%STAGE%-6f1c0b7e9a24d835-%REGION%',
   '6f1c0b7e9a24d835 # from the vault',
 ];
 
