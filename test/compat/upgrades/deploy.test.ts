@@ -120,6 +120,15 @@ class Deployment {
   }
 }
 
+/**
+ * At the cluster's first start, a run can become due after a follower has registered the schedule, but before
+ * the leader has. The follower must report that run, which precedes the first run and every upgrade.
+ */
+function isFromFirstStart(skip: string, firstRunMs: number): boolean {
+  const [, lastSkipped] = skip.match(/(\S+); the leader got this schedule only afterwards/) ?? [];
+  return lastSkipped !== undefined && Date.parse(lastSkipped) < firstRunMs;
+}
+
 async function upgradeAndRollBack(setup: Setup, expect: ExpectStatic): Promise<void> {
   const [root, remove] = await makeDirectory();
   const addresses = await freeAddresses(6);
@@ -160,7 +169,9 @@ async function upgradeAndRollBack(setup: Setup, expect: ExpectStatic): Promise<v
     // An attempt that a shutdown interrupts may be repeated, but only directly afterwards.
     const runs = service.logged('run').filter(({ value }, at, all) => value !== all[at - 1]?.value);
     expect(runs.map(({ value }) => value - runs[0]!.value)).toEqual(runs.map((_, at) => 1_000 * at));
-    expect(service.output).not.toMatch(/BAD_|UNAUTHORIZED|STRANGER|STORE_|SCHEDULE_SKIPPED/);
+    expect(service.output).not.toMatch(/BAD_|UNAUTHORIZED|STRANGER|STORE_/);
+    const skips = service.output.match(/SCHEDULE_SKIPPED.*/g) ?? [];
+    expect(skips.filter((skip) => !isFromFirstStart(skip, runs[0]!.value))).toEqual([]);
     if (setup.KIND === 'nodes')
       for (const { directory, address } of machines)
         expect(readdirSync(join(directory, 'data'))).toContain(`raft-${address.replace(':', '_')}`);
