@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs micromamba for the later steps of a job. The tests use it to install Kubernetes, MongoDB, MySQL and Node 24.
+# Installs micromamba for the later steps of a job. The tests use it to install Kubernetes, MongoDB and MySQL.
 set -euo pipefail
 
 version=2.9.0-0

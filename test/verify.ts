@@ -96,7 +96,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   frameworks: {
     about: 'the packed package in Jest, NestJS, Next.js, Bun and Deno, which are installed from npm',
-    needs: 'postgresql; Node 24 or micromamba for NestJS 12',
+    needs: 'postgresql',
     minutes: 6,
     folders: ['compat/frameworks'],
   },
@@ -181,7 +181,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   'postgres-18': onPostgres('18'),
   newest: {
     about: 'the tests of the optional peers and client libraries, on their newest releases',
-    needs: 'Node 24, and the servers of brokers, replicas and records',
+    needs: 'the servers of brokers, replicas and records',
     minutes: 15,
     commands: ['node --import tsx test/compat/newest/run.ts'],
   },

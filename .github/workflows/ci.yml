@@ -21,23 +21,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24, 26]
         group: [basics, packaging, programs, servers, records]
-        full: ['${{ inputs.full == true }}']
-        # The groups that start servers run only on Node 24, except in a full run.
-        exclude:
-          - { full: false, group: servers, node: 20 }
-          - { full: false, group: servers, node: 22 }
-          - { full: false, group: servers, node: 26 }
-          - { full: false, group: records, node: 20 }
-          - { full: false, group: records, node: 22 }
-          - { full: false, group: records, node: 26 }
     # On Ubuntu 26.04, the host's AppArmor profile keeps Mosquitto from reading the tests' temporary configuration.
     # The profile also applies inside a container.
     runs-on: ubuntu-24.04
     container:
       # Debian as root. The tests install the servers that they need.
-      image: node:${{ matrix.node }}-bookworm
+      image: node:26-bookworm
       # Without --init, an orphaned process remains a zombie, and the tests that wait for its exit time out.
       # The full-disk and DNS tests need --privileged for their mount and network namespaces.
       options: --init --privileged
@@ -56,11 +46,11 @@ jobs:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
-          node-version: 20.19.0
+          node-version: 26.0.0
       - run: echo "OLDEST_NODE=$(command -v node)" >> "$GITHUB_ENV"
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npx tsx test/compat/package/installed/run.ts --node "$OLDEST_NODE" --typescript 5.0
   laptops:
@@ -74,7 +64,7 @@ jobs:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npm test
       - run: npm start

@@ -22,7 +22,7 @@ jobs:
     # Ubuntu 26.04 confines Mosquitto with AppArmor; see ci.yml.
     runs-on: ubuntu-24.04
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # See ci.yml.
       options: --init --privileged
       # The chaos tests mount loop devices. The container's own /dev lacks those that are created after it starts.
@@ -40,7 +40,7 @@ jobs:
     if: github.event_name != 'schedule' || github.event.repository.visibility == 'public'
     runs-on: ubuntu-24.04
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # See the verify job.
       options: --init --privileged
       volumes: ['/dev:/dev']
@@ -62,7 +62,7 @@ jobs:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npm run verify -- compose
   # The other jobs replay fixed seeds. This one starts from a random seed.
@@ -74,7 +74,7 @@ jobs:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npm run explore -- --minutes 45
   # One job per part, because the larger parts have thousands of mutants each.
@@ -90,6 +90,6 @@ jobs:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npx tsx test/verification/mutation/run.ts --part ${{ matrix.part }}

@@ -35,7 +35,7 @@ jobs:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       # `--include` overrides the setting in .npmrc.
       - run: npm audit --omit=dev --include=prod
@@ -58,8 +58,8 @@ jobs:
     steps:
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
-          # Trusted publishing needs npm 11.5.1 or later. Node 22 includes npm 10.
-          node-version: 24
+          # Trusted publishing needs npm 11.5.1 or later.
+          node-version: 26
       - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
           name: release

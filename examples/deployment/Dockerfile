@@ -2,7 +2,7 @@
 # The build needs BuildKit (docker-buildx). If you have an .npmrc, pass it with --secret id=npmrc,src=.npmrc.
 # It also needs npm's package-lock.json, and compiles nothing. Compile TypeScript before `docker build`, and name
 # the result, such as dist/service.js, in CMD and in the `command` of your Compose or Kubernetes file.
-FROM node:24
+FROM node:26
 ENV NODE_ENV=production RAFTBEAT_DATA_DIR=/data
 # A new Docker volume takes its owner from /data. A bind mount must already belong to user 1000.
 RUN install -d -o node -g node /app /data

@@ -62,7 +62,8 @@ spec:
             requests: { cpu: 250m, memory: 128Mi } # without them, a busy neighbor can delay heartbeats
           env:
             # Each pod finds itself in this list by its host name.
-            - { name: RAFTBEAT_MEMBERS, value: 'billing-0.billing:7001,billing-1.billing:7001,billing-2.billing:7001' }
+            - name: RAFTBEAT_MEMBERS
+              value: 'billing-0.billing:7001,billing-1.billing:7001,billing-2.billing:7001'
             - { name: RAFTBEAT_DATA_DIR, value: /data }
             - name: RAFTBEAT_SECRET
               valueFrom: { secretKeyRef: { name: billing, key: raft } }

@@ -46,7 +46,7 @@ export function ignoredVariables(env: Environment): readonly RaftWarning[] {
     ...unknown.map(
       (name): RaftWarning => ({
         code: 'UNKNOWN_OPTION',
-        // Node 20 reads a whole line such as `RAFTBEAT_SECRET: value` as part of a name.
+        // A misread line of an env file, such as `RAFTBEAT_SECRET: value`, can put a secret into a name.
         message: `ignoring unknown variable ${name.replace(/([\s:]).+/s, '$1...')} (${suggest(name)})`,
       }),
     ),

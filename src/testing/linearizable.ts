@@ -65,7 +65,7 @@ function explainFailure(
   const known = completedOperations(operations);
   let order: Order = { operations: [], state: UNUSED };
   let good = 0;
-  for (let bad = known.length; bad - good > 1; ) {
+  for (let bad = known.length; bad - good > 1;) {
     const middle = (good + bad) >> 1;
     const found = search(problem(operations, known.slice(0, middle)), budget);
     if (found === null || found === 'unknown') bad = middle;

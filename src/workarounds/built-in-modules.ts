@@ -1,6 +1,5 @@
 // Code that is also bundled for other platforms cannot import the modules of Node.js, and gets them from here.
-// Browsers have none, and Node 21 and 22.0 to 22.2 lack `process.getBuiltinModule`, so every caller needs a
-// fallback.
+// Browsers have none, so every caller needs a fallback.
 
 /** Returns a module of Node.js, or undefined if the platform cannot load it synchronously. */
 export function builtInModule<Module>(name: string): Module | undefined {

@@ -1,6 +1,6 @@
 /**
  * The names of the private symbols under which an `AsyncResource` holds `AsyncLocalStorage` values. The first
- * is used before Node 24, and the second from Node 24 on.
+ * is used with `--no-async-context-frame`, and the second otherwise.
  */
 const CONTEXT_SYMBOLS = ['kResourceStore', 'context_frame'];
 

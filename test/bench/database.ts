@@ -10,7 +10,6 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import pg from 'pg';
-import { condaPrograms } from '../support/conda.js';
 import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.js';
 import { startPostgres } from '../support/servers/postgres.js';
 import type { Workload } from './database/service.js';
@@ -41,12 +40,6 @@ const SHORT_REPLY_BYTES = 1_000;
 const QUIET: Workload = { instances: 3, daily: 12, minutely: 1, minutelyRecord: 'shared' };
 const FLEET: Workload = { instances: 30, daily: 120, minutely: 10, minutelyRecord: 'shared' };
 
-// Both rivals need Node 22 or later.
-const programs =
-  values.fleet || Number.parseInt(process.versions.node, 10) >= 22
-    ? null
-    : await condaPrograms('node-24', 'nodejs=24');
-const execPath = programs === null ? process.execPath : join(programs, 'node');
 const flags = [
   '--prefix',
   RIVALS_DIRECTORY,
@@ -84,7 +77,6 @@ async function measure(system: string, start: () => Promise<Database>, workload 
   const meter = await startMeter(Number(url.port));
   url.port = String(meter.port);
   const service = fork(SERVICE, [system, url.href, RIVALS_DIRECTORY, JSON.stringify(workload)], {
-    execPath,
     execArgv: [],
   });
   const exited = once(service, 'exit');

@@ -15,13 +15,11 @@ import { measureTogether, type Variant } from './overhead/measure.js';
 import { Machine } from './report.js';
 import { describe, median, ratioOf } from './statistics.js';
 
-const FRAME_FLAG = '--experimental-async-context-frame';
 const BASELINE: Variant = { about: 'no raftbeat' };
 const VARIANTS: Readonly<Record<string, Variant>> = {
   control: { about: 'no raftbeat, as a control' },
   leader: { about: 'a leader without a job', work: 'none' },
   job: { about: 'a leader with a running job', work: 'job' },
-  frame: { about: `a running job with ${FRAME_FLAG}`, work: 'job', flags: [FRAME_FLAG] },
   replica: { about: 'a leading replica on PostgreSQL', work: 'none', isReplica: true },
   schedules: { about: 'a leader with 100 idle schedules', work: 'schedules' },
   afterRun: { about: 'a leader with 100 idle schedules, after one run', work: 'afterRun' },
@@ -42,7 +40,7 @@ const { values } = parseArgs({
   },
 });
 const [processes, warmUpRounds, rounds] = [count('processes'), count('warm-up'), count('rounds')];
-const names = values.only ?? `control,leader,job,replica${values.node === '22' ? ',frame' : ''}`;
+const names = values.only ?? 'control,leader,job,replica';
 const variants = [BASELINE, ...names.split(',').map(variantNamed)];
 const execPath = await findNode();
 const needsPostgres = values.express || variants.some(({ isReplica }) => isReplica);
@@ -105,7 +103,6 @@ function variantNamed(name: string): Variant {
   const variant = VARIANTS[name];
   if (variant === undefined)
     throw new Error(`unknown variant '${name}'; choose from ${Object.keys(VARIANTS)}`);
-  if (name === 'frame' && values.node !== '22') throw new Error("the variant 'frame' needs --node 22");
   return variant;
 }
 

@@ -146,7 +146,7 @@ async function run({ programs, needs, needsRecordServers }: Part, args: readonly
     packages: 'external',
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'warning',
   });
   const file = `${BUILT}${programs[0]}.mjs`;

@@ -48,7 +48,7 @@ function compile(
   source: string,
   className: string,
 ): (process: object) => new (token: string) => raftbeat.Transport {
-  const { code } = transformSync(source, { loader: 'ts', format: 'cjs', target: 'node20' });
+  const { code } = transformSync(source, { loader: 'ts', format: 'cjs', target: 'node26' });
   const load = (id: string): unknown => (id === 'raftbeat' ? raftbeat : createRequire(import.meta.url)(id));
   const result = `Object.assign(${className}, { process, routes: typeof routes === 'object' && routes })`;
   return new Function('require', 'module', 'process', `${code}\nreturn ${result};`).bind(null, load, {});

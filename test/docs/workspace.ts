@@ -43,7 +43,7 @@ export class Workspace implements AsyncDisposable {
     );
     this.write(
       name,
-      language === 'js' ? source : transformSync(source, { loader: 'ts', target: 'node20' }).code,
+      language === 'js' ? source : transformSync(source, { loader: 'ts', target: 'node26' }).code,
     );
     return name;
   }
@@ -57,7 +57,7 @@ export class Workspace implements AsyncDisposable {
   /** Runs the compiler on every file in the workspace, against the built package. */
   typeCheck(options: object): Run {
     const compilerOptions = {
-      lib: ['ES2023', 'ESNext.Disposable'],
+      lib: ['ES2025', 'ESNext.Disposable'],
       paths: {},
       noPropertyAccessFromIndexSignature: false,
       noUnusedLocals: false,
@@ -65,7 +65,7 @@ export class Workspace implements AsyncDisposable {
     };
     const config = { extends: join(ROOT, 'tsconfig.json'), compilerOptions, include: ['*'] };
     this.write('tsconfig.json', JSON.stringify(config));
-    return this.run([join(ROOT, 'node_modules/typescript/bin/tsc')]);
+    return this.run([join(ROOT, 'node_modules/@typescript/native/bin/tsc')]);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -33,7 +33,7 @@ export async function buildProgram(
     packages: 'external',
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'warning',
     plugins: patches.length === 0 ? [] : [patching(patches, applied)],
   });

@@ -22,7 +22,7 @@ export async function compiled(program: URL): Promise<string> {
     packages: 'external',
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'warning',
   });
   const text = outputFiles[0]?.text ?? '';

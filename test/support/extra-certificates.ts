@@ -1,5 +1,5 @@
-// Node 20 parses all root certificates at startup if `NODE_EXTRA_CA_CERTS` is set, which triples its startup
-// time. The tests start many processes, and of those only npm connects to another host.
+// Node reads and parses certificates at startup if `NODE_EXTRA_CA_CERTS` is set. The tests start many processes,
+// and of those only npm connects to another host.
 
 /** The variables that npm needs in order to trust its registry. */
 export const NPM_ENV: NodeJS.ProcessEnv = {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type PeerSnapshot, RaftError, type RaftRequest } from 'raftbeat';
 import { expect } from 'vitest';
 import type { GroupRequest } from '../../src/core/messages.js';

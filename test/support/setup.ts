@@ -1,5 +1,4 @@
 import { afterAll, afterEach, vi } from 'vitest';
-import { disableAsyncStorages } from './async-storages.js';
 import { cleanups } from './cleanups.js';
 
 // The hook is registered here because this file runs for each test file, whereas a helper module loads once
@@ -9,4 +8,5 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-afterAll(disableAsyncStorages);
+// A worker runs many files, so a stubbed variable would otherwise reach the next one.
+afterAll(() => void vi.unstubAllEnvs());

@@ -1,6 +1,5 @@
 import { RaftError } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
-import { hasBuiltInModules } from '../../workarounds/built-in-modules.js';
 
 /**
  * The files that Kubernetes mounts into a pod. They are read at each use, because the token and the CA
@@ -9,14 +8,8 @@ import { hasBuiltInModules } from '../../workarounds/built-in-modules.js';
 export class ServiceAccount {
   readonly #directory: string;
 
-  /** @throws RaftError `BAD_OPTION` if the files are missing, or if this version of Node.js is too old */
+  /** @throws RaftError `BAD_OPTION` if the files are missing */
   constructor(directory: string) {
-    // Everything in this folder needs an account, and can therefore call `process.getBuiltinModule` unchecked.
-    if (!hasBuiltInModules())
-      throw new RaftError(
-        'BAD_OPTION',
-        `inKubernetes does not work on Node.js ${process.version}; upgrade to 22.3 or later`,
-      );
     this.#directory = directory;
     this.read('token');
     this.read('ca.crt');

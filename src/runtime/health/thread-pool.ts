@@ -51,7 +51,9 @@ export interface ThreadPool {
 }
 
 interface Platform {
-  readonly crypto?: { readonly subtle?: { digest(algorithm: string, data: Uint8Array): Promise<unknown> } };
+  readonly crypto?: {
+    readonly subtle?: { digest(algorithm: string, data: Uint8Array<ArrayBuffer>): Promise<unknown> };
+  };
   readonly process?: { uptime?(): number };
 }
 

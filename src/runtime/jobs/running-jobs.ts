@@ -40,8 +40,8 @@ const runningInProcess = new Set<Invocation>();
  * A scheduled run also needs it to stop its instance, but must not await it. The run then succeeds, although
  * without a run lease, `SCHEDULE_INTERRUPTED` is still reported.
  *
- * A job that awaits such a call delays it by `handoverMs`, or by a leased run's `timeoutMs`. In browsers, and
- * on Node 21 to 22.2, so does a job that awaits a plain `stop()`.
+ * A job that awaits such a call delays it by `handoverMs`, or by a leased run's `timeoutMs`. In browsers,
+ * so does a job that awaits a plain `stop()`.
  */
 export function outsideJob<T>(call: () => T): T {
   return callers?.getStore() === undefined ? call() : callers.run([], call);
@@ -104,7 +104,7 @@ export class RunningJobs {
       await (callers === null ? work() : callers.run([...callersAmong(runningInProcess), invocation], work));
     } finally {
       runningInProcess.delete(invocation);
-      // Disable the `AsyncLocalStorage` when no job is running. Before Node 24, an enabled
+      // Disable the `AsyncLocalStorage` when no job is running. With `--no-async-context-frame`, an enabled
       // `AsyncLocalStorage` slows down every promise in the process.
       if (runningInProcess.size === 0) callers?.disable();
       this.#running.delete(invocation);

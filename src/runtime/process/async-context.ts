@@ -47,9 +47,9 @@ if (emptyContext !== undefined) clearAsyncContext(emptyContext);
  * belong neither to the caller's trace nor to the caller's job.
  */
 export function detached<T>(work: () => T): T {
-  // Give each call its own copy of the empty context. Before Node 24, a listener that calls `run()` or
-  // `enterWith()` on an `AsyncLocalStorage` writes its value to the current async resource. If calls shared
-  // one resource, that value could leak into other calls.
+  // Give each call its own copy of the empty context. With `--no-async-context-frame`, a listener that calls
+  // `run()` or `enterWith()` on an `AsyncLocalStorage` writes its value to the current async resource. If calls
+  // shared one resource, that value could leak into other calls.
   const context = emptyContext?.runInAsyncScope(captureContext);
   return context === undefined ? work() : context.runInAsyncScope(work);
 }

@@ -117,7 +117,7 @@ export class Calendar {
   /** Yields the scheduled times later than `after`, up to and including `until`, newest first. */
   *backwards(after: number, until: number): Generator<number> {
     if (this.#intervalMs !== null) return yield* multiplesBackwards(this.#intervalMs, after, until);
-    for (let before = until + 1; before > after; ) {
+    for (let before = until + 1; before > after;) {
       const key = `${this.id} before ${Math.ceil(before / 1_000)}`;
       const tick = Math.max(
         after,

@@ -148,7 +148,7 @@ export class LineReader {
   }
 
   #hasUnwrittenSector(): boolean {
-    for (let from = this.position; from < this.#bytes.length; ) {
+    for (let from = this.position; from < this.#bytes.length;) {
       const to = Math.min(from - (from % SECTOR) + SECTOR, this.#bytes.length);
       if (this.#bytes.subarray(from, to).every((byte) => byte === 0)) return true;
       from = to;

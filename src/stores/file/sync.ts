@@ -5,8 +5,7 @@ import { textOf } from '../../core/errors.js';
 
 /**
  * Flushes a file or directory to disk. The file handles of Yarn Plug'n'Play implement neither method, so the
- * same system call is then made with the descriptor. The handle's method comes first because the
- * permission model of Node 20 disables only the functions that take a descriptor.
+ * same system call is then made with the descriptor.
  */
 export async function syncFile(file: FileHandle, method: 'sync' | 'datasync' = 'sync'): Promise<void> {
   try {

@@ -17,7 +17,7 @@ export class Scheduler {
     const event = { at: Math.max(at, this.now), run };
     const events = this.#events;
     let low = 0;
-    for (let high = events.length; low < high; ) {
+    for (let high = events.length; low < high;) {
       const middle = (low + high) >> 1;
       if ((events[middle] as Event).at > event.at) low = middle + 1;
       else high = middle;

@@ -39,7 +39,7 @@ export async function shrink(
     return fails;
   };
   for (let size = Math.ceil(kept.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-    for (let from = 0; from < kept.length; )
+    for (let from = 0; from < kept.length;)
       if (!(await stillFails([...kept.slice(0, from), ...kept.slice(from + size)]))) from += size;
   }
   for (let at = 0; at < kept.length; at++)

@@ -9,7 +9,7 @@ export interface BusSecretOptions {
    * see `unsigned`.
    *
    * The signature takes 96 bytes of the message size limit. Signing needs `process.getBuiltinModule`, which
-   * browsers and Node 21 to 22.2 lack. An inherited property does not count.
+   * browsers lack. An inherited property does not count.
    *
    * @default none, which is an error unless `NODE_ENV` is `development` or `test`
    */

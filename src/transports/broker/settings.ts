@@ -50,7 +50,7 @@ export function signingSettingsOf(options: BusSecretOptions, scope: string): Sig
   if (crypto === undefined)
     throw new RaftError(
       'BAD_OPTION',
-      'secret: signing needs node:crypto from process.getBuiltinModule, which browsers and Node 21 to 22.2 lack',
+      'secret: signing needs node:crypto from process.getBuiltinModule, which browsers lack',
     );
   const warnings = SECRET_WARNINGS.get(Object(secret)) ?? [];
   return { crypto, secrets: secretsOf(secret), windowMs: authWindowMs, unsigned, scope, warnings };

@@ -9,7 +9,6 @@ export interface Variant {
   /** What the leader does. If omitted, the process does not use raftbeat. */
   readonly work?: Work;
   readonly isReplica?: true;
-  readonly flags?: readonly string[];
 }
 
 export interface Plan {
@@ -58,12 +57,12 @@ export async function measureTogether(variants: readonly Variant[], plan: Plan):
 }
 
 async function start(
-  { work, isReplica, flags = [] }: Variant,
+  { work, isReplica }: Variant,
   followers: Worker<ServiceCalls>,
   { execPath, usesExpress, databaseUrl, upstreamPort }: Plan,
 ): Promise<Service> {
   // V8 would otherwise shrink the heap at a moment that depends on how long the process has waited.
-  const worker = new Worker<ServiceCalls>(PROGRAM, [], ['--no-memory-reducer', ...flags], { execPath });
+  const worker = new Worker<ServiceCalls>(PROGRAM, [], ['--no-memory-reducer'], { execPath });
   if (usesExpress) await worker.ask('useExpress', databaseUrl);
   if (upstreamPort !== undefined) await worker.ask('callOut', upstreamPort);
   if (isReplica) await worker.ask('leadAsReplica', databaseUrl);

@@ -29,7 +29,7 @@ const STANDALONE = [process.execPath, '.next/standalone/server.js'];
 
 beforeAll(async () => {
   project.write('package.json', '{ "private": true }');
-  const typescript = ['typescript@5', '@types/node@20', '@types/react@19'];
+  const typescript = ['typescript@5', '@types/node@26', '@types/react@19'];
   await project.install('next@16.5.3', 'react@19', 'react-dom@19', 'croner', ...typescript);
   for (const file of ['instrumentation.ts', 'raft.ts', 'app/api/leader/route.ts', 'app/jobs/route.ts'])
     project.copyExample(`nextjs/${file}`, file);

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
 import { NPM_ENV } from '../../support/extra-certificates.js';
@@ -35,12 +35,6 @@ export interface Instance {
 /** A user's project in a temporary directory. */
 export class Project {
   readonly root = mkdtempSync(join(tmpdir(), 'raftbeat-project-'));
-  readonly #env: NodeJS.ProcessEnv;
-
-  /** @param programs a directory to search before `PATH`, such as that of another Node version */
-  constructor(programs?: string) {
-    this.#env = programs === undefined ? ENV : { ...ENV, PATH: programs + delimiter + process.env['PATH'] };
-  }
 
   remove(): void {
     rmSync(this.root, { recursive: true, force: true });
@@ -51,7 +45,7 @@ export class Project {
    * output.
    */
   async exec(command: string, ...args: readonly string[]): Promise<string> {
-    const options = { cwd: this.root, env: { ...process.env, ...NPM_ENV, ...this.#env }, timeout: 280_000 };
+    const options = { cwd: this.root, env: { ...process.env, ...NPM_ENV, ...ENV }, timeout: 280_000 };
     const { stdout, stderr } = await promisify(execFile)(command, args, options).catch((error) => {
       throw new Error(`${error.message}\n${error.stdout}`);
     });
@@ -83,7 +77,7 @@ export class Project {
 
   /** Starts a process for the duration of the test. */
   start([command, ...args]: readonly string[], env: NodeJS.ProcessEnv = {}): Run {
-    const run = new Run(args, { ...this.#env, ...env }, this.root, command);
+    const run = new Run(args, { ...ENV, ...env }, this.root, command);
     onTestFinished(() => run[Symbol.asyncDispose]());
     return run;
   }

@@ -1,12 +1,8 @@
-// Tests the successor of prom-client. It requires Node 22 or later, so it cannot be a dev dependency.
-import { dirname, join } from 'node:path';
+// Tests the successor of prom-client.
+import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { ROOT, readDocument } from '../../docs/documents.js';
-import { condaPrograms } from '../../support/conda.js';
 import { Project } from './project.js';
-
-const isRecent = Number.parseInt(process.versions.node, 10) >= 22;
-const programs = isRecent ? dirname(process.execPath) : await condaPrograms('node-24', 'nodejs=24');
 
 const programFor = (client: string): string => `
   import { register } from '${client}';
@@ -25,11 +21,11 @@ const programFor = (client: string): string => `
   }
   main();`;
 
-test.runIf(programs !== null)("metrics reach @prometheus-io/client after the manual's command", async () => {
-  const project = new Project(programs!);
+test("metrics reach @prometheus-io/client after the manual's command", async () => {
+  const project = new Project();
   onTestFinished(() => project.remove());
   project.write('package.json', '{ "private": true }');
-  await project.install('@prometheus-io/client', '@types/node@22');
+  await project.install('@prometheus-io/client', '@types/node@26');
   const [, packages] = /^npm install (.*@prometheus-io.*)$/m.exec(
     readDocument('src/docs/monitoring.md').text,
   )!;
@@ -45,7 +41,7 @@ test.runIf(programs !== null)("metrics reach @prometheus-io/client after the man
   project.write('direct.cts', programFor('@prometheus-io/client'));
   const compilerOptions = { strict: true, module: 'NodeNext', types: ['node'], skipLibCheck: true };
   project.write('tsconfig.json', JSON.stringify({ compilerOptions }));
-  await project.exec('node', join(ROOT, 'node_modules/typescript/bin/tsc'));
+  await project.exec('node', join(ROOT, 'node_modules/@typescript/native/bin/tsc'));
   for (const file of ['alias.mjs', 'direct.mjs', 'direct.cjs']) {
     const output = await project.exec('node', file);
     expect(output, file).toContain('raftbeat_leader{ip="billing"} 1\n');

@@ -9,7 +9,6 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { readDocument } from '../../docs/documents.js';
 import { IS_BRIEF } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
-import { condaPrograms } from '../../support/conda.js';
 import { isInstalled } from '../../support/debian.js';
 import { NPM_ENV } from '../../support/extra-certificates.js';
 import { freeAddresses } from '../../support/ports.js';
@@ -105,8 +104,6 @@ test('when the package is installed from a tarball, a program can elect a leader
 
 // An installation from git installs every development dependency again.
 const testsGit = !IS_BRIEF && (await isInstalled('git'));
-// npm 12 does not run on Node 20.
-const node24 = testsGit && process.platform === 'linux' ? await condaPrograms('node-24', 'nodejs=24') : null;
 
 test.runIf(testsGit)(
   'when the package is installed from a git URL, a program can elect a leader',
@@ -115,12 +112,12 @@ test.runIf(testsGit)(
   },
 );
 
-test.runIf(node24 !== null)(
+test.runIf(testsGit && process.platform === 'linux')(
   "npm 12 installs the tarball, but a git URL only with the manual's setting",
   async () => {
     const [packed, url, tools] = [tarball(), await gitUrl(), await install(['npm@12'])];
     onTestFinished(() => void vi.unstubAllEnvs());
-    vi.stubEnv('PATH', [join(tools, 'node_modules/.bin'), node24, process.env['PATH']].join(delimiter));
+    vi.stubEnv('PATH', [join(tools, 'node_modules/.bin'), process.env['PATH']].join(delimiter));
     vi.stubEnv('npm_execpath', undefined);
     expect(await npm(tools, '--version')).toMatch(/^12\./);
 

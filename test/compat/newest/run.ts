@@ -1,7 +1,6 @@
 // Installs the newest optional peers and client libraries in a copy of the project, and runs their tests there.
-// The lock file holds older major versions, which still run on Node 20.
 import { execSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { ROOT } from '../../docs/documents.js';
@@ -43,10 +42,8 @@ cpSync(ROOT, copy, {
   filter: (path) => !['.git', 'node_modules', 'dist'].includes(basename(path)),
 });
 
-// The overrides also hold packages back for Node 20.
-const { overrides: _, ...manifest } = JSON.parse(readFileSync(join(copy, 'package.json'), 'utf8'));
+const manifest = JSON.parse(readFileSync(join(copy, 'package.json'), 'utf8'));
 const names = [...Object.keys(manifest.peerDependencies), ...CLIENTS];
-writeFileSync(join(copy, 'package.json'), JSON.stringify(manifest));
 
 // The development tools need not accept the newest versions as their own peers.
 run(

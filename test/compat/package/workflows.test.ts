@@ -74,15 +74,6 @@ test('the workflows run every part of npm run verify, except windows', async () 
   expect(run.sort()).toEqual(existing.filter((part) => part !== 'windows').sort());
 });
 
-test('the ci workflow runs the server groups on one Node version, and on all of them in a full run', () => {
-  const { node, exclude }: { node: number[]; exclude: { node: number; group: string; full: boolean }[] } =
-    ci.run.strategy.matrix;
-  const versionsOf = (group: string) =>
-    node.filter((version) => !exclude.some((job) => job.group === group && job.node === version));
-  expect(GROUPS.map(versionsOf)).toEqual([node, node, node, [24], [24]]);
-  expect(exclude.filter(({ full }) => full !== false)).toEqual([]);
-});
-
 test.each([
   ['', 'publish ./raftbeat-*.tgz --provenance'],
   ['yes', 'publish ./raftbeat-*.tgz --provenance --tag next'],
@@ -96,7 +87,7 @@ test.each([
 });
 
 test('the ci workflow tests the oldest Node that `engines` allows', () => {
-  const oldest = `${engines.node.replace('>=', '')}.0`;
+  const oldest = `${engines.node.replace('>=', '')}.0.0`;
   expect(ci.oldest.steps[1].with).toEqual({ 'node-version': oldest });
 });
 

@@ -7,8 +7,7 @@ export const ANY_TEXT = '*';
 
 /** The returned value, or the text of the error that was thrown. */
 export type Result =
-  | { readonly value: PeerSnapshot | boolean | null | readonly (Marked | null)[] }
-  | { readonly error: string };
+  { readonly value: PeerSnapshot | boolean | null | readonly (Marked | null)[] } | { readonly error: string };
 
 /** A request normalized for comparison. */
 export interface Sent {

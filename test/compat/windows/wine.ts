@@ -19,7 +19,7 @@ export interface WindowsProcess {
 /** Returns the path of `node.exe`. Prints a skip notice and returns null if it cannot be run here. */
 export async function windowsNode(): Promise<string | null> {
   if (!(await isInstalled('wine'))) return null;
-  const bin = await condaPrograms('windows-node', '--platform=win-64', 'nodejs=22');
+  const bin = await condaPrograms('windows-node-26', '--platform=win-64', 'nodejs=26');
   return bin && join(bin, '../node.exe');
 }
 

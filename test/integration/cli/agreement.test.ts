@@ -18,9 +18,7 @@ describe('agreementOf(), which compares the status of all nodes,', () => {
       health: null,
     });
   });
-});
 
-describe('agreementOf(), which compares the status of all nodes,', () => {
   test('reports an unreachable node as a problem, and still returns the leader', () => {
     const silent = { url: 'http://c', view: null, problem: 'connect ECONNREFUSED' };
     expect(agreementOf([answer('a', 'a'), answer('b', 'a'), silent])).toEqual({

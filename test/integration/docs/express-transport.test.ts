@@ -64,7 +64,7 @@ function install(directory: string): void {
   const source = (snippetsOfKind('express')[0]?.code ?? '')
     .replace('fromEnv({ transport })', 'fromEnv({ transport, registry: true })')
     .replace('await raft.start();', `${PROBE}await raft.start();`);
-  writeFileSync(join(directory, 'main.mjs'), transformSync(source, { loader: 'ts', target: 'node20' }).code);
+  writeFileSync(join(directory, 'main.mjs'), transformSync(source, { loader: 'ts', target: 'node26' }).code);
 }
 
 async function post(ip: string, path: string): Promise<unknown> {

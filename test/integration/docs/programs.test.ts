@@ -1,5 +1,4 @@
-// Runs the documented programs that are too slow for `npm test`. The CI matrix runs these programs and the
-// faster ones on Node 20, 22 and 24.
+// Runs the documented programs that are too slow for `npm test`.
 import { join } from 'node:path';
 import pg from 'pg';
 import { type ExpectStatic, test } from 'vitest';

@@ -67,12 +67,14 @@ tests:
         alertname: JobHung
         exp_alerts:
           - exp_labels: { job: billing, ip: a, state: hung }
-            exp_annotations: { summary: A job or scheduled run on a ignores its aborted signal and blocks later runs }
+            exp_annotations:
+              { summary: A job or scheduled run on a ignores its aborted signal and blocks later runs }
       - eval_time: 8m
         alertname: JobFailed
         exp_alerts:
           - exp_labels: { ip: a }
-            exp_annotations: { summary: 'A job on a has failed and will not be retried: see health.jobFaults' }
+            exp_annotations:
+              { summary: 'A job on a has failed and will not be retried: see health.jobFaults' }
 
   - name: the values that OpenTelemetry reports for a removed schedule mean missing, not overdue
     interval: 1m

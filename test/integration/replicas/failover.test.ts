@@ -50,7 +50,7 @@ describe.skipIf(!(await hasPostgres()))('with a PostgreSQL standby', () => {
 
     await standby.crash();
     await expect.poll(() => replicas.map(({ leader }) => leader)).toEqual([null, null, null]);
-    for (const end = Date.now() + 4 * TIMEOUT; Date.now() < end; ) {
+    for (const end = Date.now() + 4 * TIMEOUT; Date.now() < end;) {
       for (const at of [1, 2, 3])
         expect((await backends(admin, `replica ${at}`)).length).toBeLessThanOrEqual(2);
       expect(replicas.map((replica) => replica.metrics().health.ok)).toEqual([false, false, false]);

@@ -99,9 +99,7 @@ describe('the chaos checker', () => {
     const rounds = [{ faults: ['SIGKILL'], recoveryMs: 60_000 }];
     expect(violationsIn([], { rounds })).toEqual(['L1: 60000 ms without a leader after SIGKILL']);
   });
-});
 
-describe('the chaos checker', () => {
   test('allows different leaders whose leadership periods do not overlap', () => {
     expect(violationsIn([leads('a', 1, 0), leads('a', 1, 20), leads('b', 2, 21), leads('a', 3, 30)])).toEqual(
       [],

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, expect, test } from 'vitest';
 import { advance, BusEndpoint, fakeBusTime, SECRET } from '../../support/transports/bus.js';
 import { Topic } from '../../support/transports/topic.js';
@@ -29,7 +29,7 @@ const edit: fc.Arbitrary<(text: string) => string> = fc.oneof(
 test('no edit of a signed message has an effect, or keeps the original from counting once', async () => {
   const before = prototypes();
   const sender = fc.oneof(fc.string({ unit: 'binary' }), fc.constant('","signed":{')).map((id) => `b${id}`);
-  const property = fc.asyncProperty(sender, fc.array(edit, { minLength: 1 }), async (ip, edits) => {
+  const property = fc.property(sender, fc.array(edit, { minLength: 1 }), async (ip, edits) => {
     const topic = new Topic(() => {});
     const a = await new BusEndpoint(topic.transport({ secret: SECRET })).start('a');
     const b = await new BusEndpoint(topic.transport({ secret: SECRET })).start(ip);

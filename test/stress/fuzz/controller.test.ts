@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RaftController, RaftCore, RaftPeerSet, type RaftReply, type StoredState } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { H, IN_USE, L, peer, TIMING } from '../../support/core/cluster.js';
@@ -93,7 +93,7 @@ describe(`RaftController (seed ${FUZZ.seed})`, () => {
     const before = prototypes();
     const codes = new Set<string>();
     await fc.assert(
-      fc.asyncProperty(role, fc.oneof(anyJson, arbitraryRequest), async (name, raw) => {
+      fc.property(role, fc.oneof(anyJson, arbitraryRequest), async (name, raw) => {
         const { controller, captureState } = peerIn(name);
         const seen = captureState();
         const reply = await controller.receive(raw);
@@ -120,7 +120,7 @@ describe(`RaftController (seed ${FUZZ.seed})`, () => {
 
   test('never lowers the term or changes the vote within a term, for any sequence of requests', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         role,
         fc.array(fc.oneof(arbitraryRequest, anyJson), { maxLength: 12 }),
         async (name, all) => {
@@ -146,7 +146,7 @@ describe(`RaftController (seed ${FUZZ.seed})`, () => {
       ...{ withNullPrototype: true, withObjectString: true, withSparseArray: true, withBoxedValues: true },
     });
     await fc.assert(
-      fc.asyncProperty(role, anything, async (name, raw) => {
+      fc.property(role, anything, async (name, raw) => {
         const { controller, captureState } = peerIn(name);
         const seen = captureState();
         expect(await controller.receive(raw)).toMatchObject({ code: 'BAD_REQUEST' });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RaftError, type RaftErrorCode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import {
@@ -50,8 +50,8 @@ function expectPlain(value: unknown): void {
 }
 
 describe(`the decoders (seed ${FUZZ.seed})`, () => {
-  test('either decode arbitrary JSON as a well-formed request or throw a short BAD_REQUEST or UNSUPPORTED error', () => {
-    fc.assert(
+  test('either decode arbitrary JSON as a well-formed request or throw a short BAD_REQUEST or UNSUPPORTED error', async () => {
+    await fc.assert(
       fc.property(anyJson, fc.constantFrom(...REQUESTS), (raw, decode) => {
         expectDecodedOrRejected(decode, raw, new Set(['BAD_REQUEST', 'UNSUPPORTED']));
       }),
@@ -59,8 +59,8 @@ describe(`the decoders (seed ${FUZZ.seed})`, () => {
     );
   });
 
-  test('either decode arbitrary JSON as a well-formed reply or throw a short RaftError', () => {
-    fc.assert(
+  test('either decode arbitrary JSON as a well-formed reply or throw a short RaftError', async () => {
+    await fc.assert(
       fc.property(anyJson, fc.constantFrom(...REPLIES), (raw, decode) => {
         expectDecodedOrRejected(decode, raw, null);
       }),
@@ -68,9 +68,9 @@ describe(`the decoders (seed ${FUZZ.seed})`, () => {
     );
   });
 
-  test('mutate neither their input nor any prototype', () => {
+  test('mutate neither their input nor any prototype', async () => {
     const before = prototypes();
-    fc.assert(
+    await fc.assert(
       fc.property(anyJson, fc.constantFrom(...REQUESTS, ...REPLIES), (raw, decode) => {
         const text = JSON.stringify(raw);
         outcome(decode, raw);
@@ -81,8 +81,8 @@ describe(`the decoders (seed ${FUZZ.seed})`, () => {
     expect(prototypes()).toBe(before);
   });
 
-  test('ignore unknown fields of any name', () => {
-    fc.assert(
+  test('ignore unknown fields of any name', async () => {
+    await fc.assert(
       fc.property(arbitraryRequest, fc.string(), fc.jsonValue(), (request, name, value) => {
         const key = KNOWN.has(name) ? `${name}!` : name;
         const text = JSON.stringify(request);

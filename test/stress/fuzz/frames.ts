@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FRAME_BYTES } from '../../../src/transports/websocket/link.js';
 import { hostile, mutated } from './hostile.js';
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { arbitraryRequest, SEED } from '../../support/messages.js';
 
 /** The number of runs per property. For a long test, set `FUZZ_RUNS=100000`. */

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HttpTransport } from 'raftbeat/http';
 import { afterEach, describe, expect, test } from 'vitest';
 import { AUTH_HEADER, HttpAuth, signableRead } from '../../../src/transports/http/auth.js';
@@ -72,7 +72,7 @@ async function expectServed(ip: string): Promise<void> {
 }
 
 /** Generates `count` values. The same seed yields the same values. */
-function sampleOf<T>(arbitrary: fc.Arbitrary<T>, count: number, seed = FUZZ.seed): readonly T[] {
+function sampleOf<T>(arbitrary: fc.Arbitrary<T>, count: number, seed = FUZZ.seed): Promise<T[]> {
   return fc.sample(arbitrary, { numRuns: count, seed });
 }
 
@@ -100,7 +100,7 @@ describe.each([
   test('rejects arbitrary bytes without side effects, and serves the next request', async () => {
     const { ip, captureState } = await target(secret);
     const before = { peer: captureState(), prototypes: prototypes() };
-    await inBatches(sampleOf(attack, ATTACKS), async (one) => {
+    await inBatches(await sampleOf(attack, ATTACKS), async (one) => {
       await send(ip, one);
     });
     expect({ peer: captureState(), prototypes: prototypes() }).toEqual(before);
@@ -110,7 +110,7 @@ describe.each([
   test('keeps serving other clients while slow clients are connected', async () => {
     const { ip, captureState } = await target(secret);
     const before = captureState();
-    const slow = sampleOf(attack, 20, FUZZ.seed + 1).map(async ({ bytes }) => {
+    const slow = (await sampleOf(attack, 20, FUZZ.seed + 1)).map(async ({ bytes }) => {
       const drips = [...bytes.subarray(0, 60)].map((byte) => Buffer.from([byte]));
       await exchange(ip, drips, { ends: false, gapMs: 5 });
     });
@@ -136,7 +136,10 @@ test('HttpTransport rejects requests that were replayed or tampered with', async
   expect(await statusOf(good)).toBe(200);
   expect(await statusOf(good)).toBe(401);
   expect(await statusOf(signed(Buffer.from('{"type":"peer"}'), 'm:1'))).toBe(401);
-  const flips = sampleOf(fc.tuple(fc.nat(), fc.integer({ min: 1, max: 255 })), Math.min(FUZZ.numRuns, 200));
+  const flips = await sampleOf(
+    fc.tuple(fc.nat(), fc.integer({ min: 1, max: 255 })),
+    Math.min(FUZZ.numRuns, 200),
+  );
   await inBatches(flips, async ([place, mask]) => {
     const body = Buffer.from('{"type":"peer","id":12345}');
     const bytes = signed(body);
@@ -144,7 +147,7 @@ test('HttpTransport rejects requests that were replayed or tampered with', async
     bytes[at] = (bytes[at] ?? 0) ^ mask;
     expect(await statusOf(bytes)).toBe(401);
   });
-  const bodies = sampleOf(anyJson, Math.min(FUZZ.numRuns, 200)).map((value) => JSON.stringify(value));
+  const bodies = (await sampleOf(anyJson, Math.min(FUZZ.numRuns, 200))).map((value) => JSON.stringify(value));
   await inBatches(bodies, async (text) => {
     for (const response of responses((await exchange(ip, [signed(Buffer.from(text))])).text)) {
       expectAcceptable(response);
@@ -156,7 +159,7 @@ test('HttpTransport rejects requests that were replayed or tampered with', async
 
 test('the memory use of HttpTransport stays bounded over many requests', async () => {
   const { ip } = await target();
-  const attacks = sampleOf(attack, 200, FUZZ.seed + 2).filter(({ ends }) => ends);
+  const attacks = (await sampleOf(attack, 200, FUZZ.seed + 2)).filter(({ ends }) => ends);
   const round = (): Promise<void> => inBatches(attacks, (one) => send(ip, { ...one, cuts: [] }));
   await round();
   const before = heapBytes();

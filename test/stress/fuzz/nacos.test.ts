@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { urlProofJson } from '../../../src/transports/nacos/json.js';
@@ -54,7 +54,7 @@ test('any Nacos request is either fully decoded or rejected', async () => {
   const methods = fc.constantFrom('GET', 'POST', 'DELETE', 'PUT');
   let read = 0;
   await fc.assert(
-    fc.asyncProperty(methods, fc.constantFrom(...ENDPOINTS), incoming, async (method, end, given) => {
+    fc.property(methods, fc.constantFrom(...ENDPOINTS), incoming, async (method, end, given) => {
       try {
         const request = decodeRequest(await readRequest(method, end, given));
         expect(typeof request.type).toBe('string');
@@ -88,7 +88,7 @@ test('any Nacos reply is either fully decoded or rejected with a RaftError', asy
       .filter(({ path }) => /(vote|beat|peer|datum|commit)$/.test(path))
       .map(requestOf),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...requests),
       fc.constantFrom(200, 400, 404, 413, 500, 503),
@@ -111,8 +111,8 @@ test('any Nacos reply is either fully decoded or rejected with a RaftError', asy
   expect(prototypes()).toEqual(before);
 });
 
-test('outgoing JSON survives the double URL decoding in Nacos', () => {
-  fc.assert(
+test('outgoing JSON survives the double URL decoding in Nacos', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const plain = JSON.stringify(value);
       const [once, twice] = [urlDecode(urlProofJson(value)), urlDecode(urlDecode(urlProofJson(value)))];
@@ -126,7 +126,7 @@ test('a request is unchanged after it is encoded in the Nacos format and decoded
   const keys = fc.stringMatching(/^com\.alibaba\.nacos\.naming\.(domains\.meta|iplist)\.[a-z#@ü]{0,20}$/);
   const values = fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 3 }));
   await fc.assert(
-    fc.asyncProperty(keys, values, fc.nat(), async (key, value, timestamp) => {
+    fc.property(keys, values, fc.nat(), async (key, value, timestamp) => {
       const plain = JSON.parse(JSON.stringify(value)) as Record<string, unknown>;
       const source = {
         ip: 'a:1',

@@ -83,7 +83,7 @@ export function headersIn(read: string): Record<string, string> {
 export function framesIn(read: string): readonly ServerFrame[] {
   const bytes = Buffer.from(read.slice(read.indexOf('\r\n\r\n') + 4), 'latin1');
   const frames: ServerFrame[] = [];
-  for (let at = 0; at + 2 <= bytes.length; ) {
+  for (let at = 0; at + 2 <= bytes.length;) {
     const short = (bytes[at + 1] ?? 0) & 0x7f;
     const from = at + (short < 126 ? 2 : short === 126 ? 4 : 10);
     if (from > bytes.length) break;

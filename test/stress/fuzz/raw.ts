@@ -39,7 +39,7 @@ export function exchange(
       clearTimeout(timer);
       timer = setTimeout(() => finish(false), timeoutMs);
     };
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       read.push(chunk);
       wait();
     });
@@ -69,7 +69,7 @@ export interface RawResponse {
 /** Parses a sequence of HTTP responses. Throws if one is malformed or truncated. */
 export function responses(text: string, isHead = false): readonly RawResponse[] {
   const found: RawResponse[] = [];
-  for (let rest = text; rest !== ''; ) {
+  for (let rest = text; rest !== '';) {
     const [whole, status] = /^HTTP\/1\.1 (\d{3}) [^\r\n]*\r\n(?:[^\r\n]+\r\n)*\r\n/.exec(rest) ?? [];
     if (whole === undefined) throw new Error(`no response: ${JSON.stringify(rest.slice(0, 200))}`);
     const length = isHead ? 0 : Number(/\r\ncontent-length: (\d+)\r\n/i.exec(whole)?.[1] ?? 0);

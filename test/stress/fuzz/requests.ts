@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { arbitraryRequest } from '../../support/messages.js';
 import { anyJson } from './hostile.js';
 import { post } from './raw.js';

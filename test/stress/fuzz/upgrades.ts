@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { AUTH_HEADER, HttpAuth } from '../../../src/transports/http/auth.js';
 
 export const SECRET = 'a secret of some length';

@@ -1,5 +1,5 @@
 import * as http from 'node:http';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
 import { HttpAuth } from '../../../src/transports/http/auth.js';
 import { Handshake } from '../../../src/transports/websocket/handshake.js';
@@ -76,7 +76,7 @@ describe.each([
     const { ip, expectServing } = await target(secret);
     const before = prototypes();
     await fc.assert(
-      fc.asyncProperty(upgrade, async ({ parts, tail, places, share }) => {
+      fc.property(upgrade, async ({ parts, tail, places, share }) => {
         const request = Buffer.from(formatUpgrade(parts, ip), 'latin1');
         const sent = share < 1 ? request.subarray(0, share * request.length) : Buffer.concat([request, tail]);
         const call = async (): Promise<number | null> => {
@@ -124,7 +124,7 @@ test(`WebSocketTransport delivers requests unchanged until the first protocol er
     await connection.until(() => null);
     await answered;
   };
-  await fc.assert(fc.asyncProperty(fc.array(piece, { maxLength: 12 }), places, attack), FUZZ);
+  await fc.assert(fc.property(fc.array(piece, { maxLength: 12 }), places, attack), FUZZ);
   expect(prototypes()).toEqual(before);
   await expectServing();
 });
@@ -228,6 +228,6 @@ test(`WebSocketTransport delivers signed messages only if they were not tampered
     await answered;
   };
   const tamperings = fc.array(tampering, { maxLength: 3 });
-  await fc.assert(fc.asyncProperty(fc.integer({ min: 1, max: 6 }), tamperings, attack), FUZZ);
+  await fc.assert(fc.property(fc.integer({ min: 1, max: 6 }), tamperings, attack), FUZZ);
   await expectServing();
 });

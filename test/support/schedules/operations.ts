@@ -342,7 +342,7 @@ export class Operations {
 
   async #advance(ms: number): Promise<void> {
     const { world } = this.#service;
-    for (const end = world.now + ms; world.now < end; ) {
+    for (const end = world.now + ms; world.now < end;) {
       await world.advance(Math.min(SAMPLE_MS, end - world.now));
       this.#sampleHealth();
       this.#watchDeletions();

@@ -44,10 +44,10 @@ export async function proxyTo(target: string, { isSlow = false } = {}) {
     const pass = (from: Socket, to: Socket): void => {
       ends.add(from);
       const write = isSlow ? slowly(to) : (data: Buffer) => to.write(data);
-      from.on('data', (data) => proxy.isHeld || lost.has(from) || write(data));
+      from.on('data', (data: Buffer) => proxy.isHeld || lost.has(from) || write(data));
       from.on('error', () => {}).on('close', () => to.destroy());
     };
-    near.on('data', (data) => proxy.passed(data));
+    near.on('data', (data: Buffer) => proxy.passed(data));
     pass(near, far);
     pass(far, near);
   });

@@ -81,9 +81,7 @@ describe('RaftCore', () => {
     node.core.tick(L + H);
     expect(node.core.takeOutputs()).toEqual([]);
   });
-});
 
-describe('RaftCore', () => {
   test('emits an error for a failed request only if the code is CONFLICTING_LEADER', () => {
     const { core } = startNode();
     core.tick(0);

@@ -1,5 +1,5 @@
 // Drives a RaftPeerSet without a core, through its public methods alone.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type PeerSnapshot, RaftPeerSet, type RulesName } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { peer } from '../../support/core/cluster.js';
@@ -116,11 +116,11 @@ class Program {
 
 test.each(['raftbeat', 'nacos'] as const)(
   'under the %s rules, a peer set announces each leader once, and asks every former leader for its state',
-  (rules) => {
+  async (rules) => {
     const property = fc.property(fc.array(STEP, { maxLength: 30, size: 'max' }), (steps) => {
       const program = new Program(rules);
       for (const step of steps) program.run(step);
     });
-    fc.assert(property, { seed: 1, numRuns: sweepOr(3_000, 100) });
+    await fc.assert(property, { seed: 1, numRuns: sweepOr(3_000, 100) });
   },
 );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SharedLease } from '../../../src/core/shared-lease.js';
 import { A, B, C, D, L, LEASE } from '../../support/core/cluster.js';
@@ -26,14 +26,14 @@ function elected(acknowledgedBy: readonly string[] = [B, C]) {
   return { core, shared, quorumAt };
 }
 
-test('a lease has the same expiry whether it is extended from a shared lease or by individual heartbeat replies', () => {
+test('a lease has the same expiry whether it is extended from a shared lease or by individual heartbeat replies', async () => {
   const reply = fc.record({
     from: fc.constantFrom(B, C, D, OBSERVER),
     afterMs: fc.nat(L / 4),
     ageMs: fc.nat(L / 4),
   });
   const outcomes = new Set<boolean>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(reply, { minLength: 10, maxLength: 30 }), (replies) => {
       const eager = elected().core;
       const { core, shared } = elected();

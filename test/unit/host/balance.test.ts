@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type PlannedTransfer, planTransfers } from '../../../src/host/balance.js';
 import type { GroupDriver } from '../../../src/host/group-driver.js';
@@ -49,9 +49,9 @@ const counts = (hosts: readonly HostLoad[]) => hosts.map(({ count }) => count);
 const leading = (...each: readonly number[]): readonly HostLoad[] => each.map((count) => ({ count }));
 
 describe('the leadership balancer', () => {
-  test('spreads groups evenly even when all hosts transfer groups at the same time', () => {
+  test('spreads groups evenly even when all hosts transfer groups at the same time', async () => {
     const hosts = fc.array(fc.nat(60), { minLength: 1, maxLength: IPS.length });
-    fc.assert(
+    await fc.assert(
       fc.property(hosts, (each) => {
         const share = each.reduce((sum, count) => sum + count, 0) / each.length;
         const after = counts(afterTransfers(leading(...each)));
@@ -62,9 +62,9 @@ describe('the leadership balancer', () => {
     );
   });
 
-  test('moves as few groups as possible', () => {
+  test('moves as few groups as possible', async () => {
     const hosts = fc.array(fc.nat(60), { minLength: 1, maxLength: IPS.length });
-    fc.assert(
+    await fc.assert(
       fc.property(hosts, (each) => {
         const all = leading(...each);
         const after = afterTransfers(all);

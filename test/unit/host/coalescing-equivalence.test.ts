@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, CoreNode, IN_USE, L, peer } from '../../support/core/cluster.js';
@@ -266,9 +266,9 @@ const draws = fc.record({
 });
 
 describe('when a host delivers only the latest message to a group', () => {
-  test('the group behaves as if it had received every heartbeat', () => {
+  test('the group behaves as if it had received every heartbeat', async () => {
     let skipped = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(draws, stepsOf(beats), ({ random, own, theirs }, all) => {
         const pair = new Pair(random, own, theirs);
         for (const step of all) pair.step(step);
@@ -279,9 +279,9 @@ describe('when a host delivers only the latest message to a group', () => {
     expect(skipped).toBeGreaterThan(sweepOr(100, 20));
   });
 
-  test('the leader behaves as if it had received every heartbeat reply', () => {
+  test('the leader behaves as if it had received every heartbeat reply', async () => {
     let skipped = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(draws, stepsOf(answers), ({ random, own, theirs }, all) => {
         const pair = new Pair(random, own, theirs);
         for (const step of all) {

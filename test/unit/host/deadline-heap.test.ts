@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DeadlineHeap, type HeapItem } from '../../../src/host/deadline-heap.js';
 import { SEED } from '../../support/messages.js';
@@ -26,8 +26,8 @@ function fresh(): HeapItem {
 }
 
 describe('DeadlineHeap', () => {
-  test('behaves like a sorted list for any sequence of `set`, `delete` and `take` operations', () => {
-    fc.assert(
+  test('behaves like a sorted list for any sequence of `set`, `delete` and `take` operations', async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const deadlines = new DeadlineHeap<HeapItem>();
         const items = Array.from({ length: ITEMS }, fresh);

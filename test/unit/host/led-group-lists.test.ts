@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Beats } from '../../../src/core/messages.js';
 import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
@@ -187,14 +187,14 @@ describe('when a follower tracks which groups a host leads', () => {
     });
   });
 
-  test("the follower's list ends up matching the host's, even if heartbeats are lost, duplicated or reordered", () => {
+  test("the follower's list ends up matching the host's, even if heartbeats are lost, duplicated or reordered", async () => {
     // Two of these names fill a message, so the list is sent in several parts.
     const names = ['a', 'b', 'c', 'd', 'e'].map((name) => name.repeat(100_000));
     const change = fc.record({
       name: fc.constantFrom(...names),
       carry: fc.constantFrom('lose', 'now', 'late'),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), (changes) => {
         const follower = new RemoteFollower(A);
         const host = new RemoteLeader(A);

@@ -220,11 +220,11 @@ describe('waitForLeader()', () => {
     const { signal } = new AbortController();
     const add = signal.addEventListener.bind(signal);
     const remove = signal.removeEventListener.bind(signal);
-    signal.addEventListener = (type: string, run: () => void) => {
+    signal.addEventListener = (type: string, run: (event: Event) => void) => {
       listening.add(run);
       add(type, run);
     };
-    signal.removeEventListener = (type: string, run: () => void) => {
+    signal.removeEventListener = (type: string, run: (event: Event) => void) => {
       listening.delete(run);
       remove(type, run);
     };

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type ErrorReply,
   type LeaderReply,
@@ -361,7 +361,7 @@ describe('when a node receives arbitrary input', () => {
   test('every reply is well-formed, and a request rejected with BAD_REQUEST changes no state', async () => {
     const seen = new Set<string>();
     await fc.assert(
-      fc.asyncProperty(fc.array(raw, { maxLength: 8 }), async (requests) => {
+      fc.property(fc.array(raw, { maxLength: 8 }), async (requests) => {
         const { controller, snapshot, inputs, core } = bareController();
         for (const request of requests) {
           const before = snapshot();
@@ -388,7 +388,7 @@ describe('when a node receives arbitrary input', () => {
 
   test('the node keeps running, and malformed requests do not depose the leader', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(raw, { minLength: 5, maxLength: 20 }), async (requests) => {
+      fc.property(fc.array(raw, { minLength: 5, maxLength: 20 }), async (requests) => {
         const cluster = new NodeCluster();
         const { leader } = await cluster.elect();
         for (const request of requests) {

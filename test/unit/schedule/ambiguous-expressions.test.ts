@@ -1,5 +1,5 @@
 import { CronExpressionParser } from 'cron-parser';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Calendar } from '../../../src/schedule/calendar/calendar.js';
 import { resolveSchedule } from '../../../src/schedule/options.js';
@@ -95,7 +95,7 @@ test.each(['0 0 22 * * ? * *', '0 0 22 * * ? 5', '0 0 22 * * ? backup-2027.sh', 
   },
 );
 
-test('the suggestion for Quartz weekdays has the days of the same numbers less one in standard cron', () => {
+test('the suggestion for Quartz weekdays has the days of the same numbers less one in standard cron', async () => {
   const day = fc.integer({ min: 1, max: 7 });
   const item = fc.oneof(
     day.map((first) => (shift: number) => `${first - shift}`),
@@ -111,7 +111,7 @@ test('the suggestion for Quartz weekdays has the days of the same numbers less o
     const [suggestion] = suggestions(`0 0 10 ? * ${write(0)}`);
     expect(times(accepted(suggestion!))).toEqual(standard.take(12).map((date) => date.getTime()));
   });
-  fc.assert(property, { seed: 1, numRuns: 60 });
+  await fc.assert(property, { seed: 1, numRuns: 60 });
 });
 
 test.each([

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RaftError, type ScheduleAttempt } from 'raftbeat';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
@@ -120,7 +120,7 @@ test.each([
   expect(fallback && recentOf(fallback.states.get('0')).length).toBe(entries);
 });
 
-test('a document fills its limit in bytes as far as it can, and has at most 32 KiB of history', () => {
+test('a document fills its limit in bytes as far as it can, and has at most 32 KiB of history', async () => {
   const lists = fc.array(fc.stringMatching(/^[sfr]{0,11}$/), { maxLength: 12 });
   const property = fc.property(
     lists,
@@ -136,7 +136,7 @@ test('a document fills its limit in bytes as far as it can, and has at most 32 K
       expect(bytes).toBeGreaterThan(Math.min(whole - 1, limit - 1_200));
     },
   );
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 slowTest('evictions cause no conflicts, and 60 failing schedules each keep their last error', async () => {

@@ -110,7 +110,7 @@ test.each([
   expect(create).toThrow(`. Move the time zone "${zone}" to the timeZone option`);
 });
 
-// Since Node 22, an offset such as +12 is a valid time zone, but here it is a mistyped weekday.
+// An offset such as +12 is a valid time zone, but here it is a mistyped weekday.
 test.each(['61 * * * SAT', '0 0 * * * Berlin', '0 0 * * +12', '0 0 UTC * *', 'UTC'])(
   '%s is rejected without advice on the timeZone option',
   (cron) => expect(() => new Calendar(cron, 'UTC')).toThrow(/^cron: cannot parse (?!.*timeZone)/),

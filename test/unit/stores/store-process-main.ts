@@ -13,8 +13,7 @@ export type Command =
   | { readonly type: 'close' };
 
 export type Answer =
-  | { readonly ok: true; readonly state: unknown }
-  | { readonly ok: false; readonly error: string };
+  { readonly ok: true; readonly state: unknown } | { readonly ok: false; readonly error: string };
 
 let store: FileStore | null = null;
 let found = 0;

@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PubSubTransport, type PubSubTransportOptions } from 'raftbeat/pubsub';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { SeenNumbers } from '../../../src/transports/broker/seen-numbers.js';
@@ -217,7 +217,7 @@ test('replay memory holds two generations of numbers', () => {
   expect([2, 4_098, 4_099, 10_000, 9_999].filter((number) => seen.add(number, 0))).toEqual([9_999]);
 });
 
-test('no order of delivery gets a number accepted twice', () => {
+test('no order of delivery gets a number accepted twice', async () => {
   const runs = fc.array(fc.tuple(fc.integer({ min: 1, max: 20_000 }), fc.nat(6_000)), { minLength: 6 });
   const property = fc.property(runs, (ranges) => {
     const seen = new SeenNumbers();
@@ -225,7 +225,7 @@ test('no order of delivery gets a number accepted twice', () => {
     const accepted = [...numbers, ...numbers].filter((number) => seen.add(number, 0));
     expect(new Set(accepted).size).toBe(accepted.length);
   });
-  fc.assert(property, { seed: 1, numRuns: sweepOr(30, 3) });
+  await fc.assert(property, { seed: 1, numRuns: sweepOr(30, 3) });
 });
 
 test('a method of an adapter class is not taken for the secret', async () => {

@@ -170,7 +170,7 @@ describe('a node that uses NacosTransport', () => {
     const commit = recorded('post-datum-commit-ok-1');
     const { datum, source } = commit.bodyDecoded as { datum: { key: string }; source: { term: number } };
     expect(await sendAgain(ip, commit)).toMatchObject({ status: 200, text: 'ok' });
-    expect(node.term).toBe(source.term <= 100 ? source.term : 100);
+    expect(node.term).toBe(Math.min(source.term, 100));
     const held = await send(ip, 'GET', `${BASE}/datum?keys=${encodeURIComponent(datum.key)}`);
     expect(JSON.parse(held.text)).toEqual([datum]);
     expect(await sendAgain(ip, recorded('delete-datum-commit-ok-0'))).toMatchObject({

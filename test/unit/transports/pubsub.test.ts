@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RaftWarning, Receive, Transport } from 'raftbeat';
 import type { PubSubTransportOptions } from 'raftbeat/pubsub';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
@@ -114,7 +114,7 @@ describe('receiving', () => {
       fc.anything(),
       message.map((parts) => fromPeer(...parts)),
     );
-    for (const body of fc.sample(bodies, { seed: 1, numRuns: 500 })) topic.inject(body);
+    for (const body of await fc.sample(bodies, { seed: 1, numRuns: 500 })) topic.inject(body);
     await settle();
     expect(topic.published.filter((text) => Buffer.byteLength(text) > 4_000)).toEqual([]);
   });

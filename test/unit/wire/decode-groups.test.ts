@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeRequest } from '../../../src/wire/decode.js';
 import {
@@ -154,10 +154,9 @@ test('decodeGroupReplies() checks that there is one reply per request, but does 
   expect(objection(decode, { code: 'NOT_RUNNING', message: 'gone' })).toBe('NOT_RUNNING gone');
 });
 
-test('decoding leaves valid coalesced heartbeats and valid batches of group requests unchanged', () => {
-  const requests = fc
-    .sample(arbitraryRequest, { seed: SEED, numRuns: 300 })
-    .filter(({ type }) => type === 'beats' || type === 'groups');
+test('decoding leaves valid coalesced heartbeats and valid batches of group requests unchanged', async () => {
+  const samples = await fc.sample(arbitraryRequest, { seed: SEED, numRuns: 300 });
+  const requests = samples.filter(({ type }) => type === 'beats' || type === 'groups');
   expect(new Set(requests.map(({ type }) => type))).toEqual(new Set(['beats', 'groups']));
   for (const request of requests) expect(decodeRequest(request)).toEqual(request);
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RaftError, type RaftErrorCode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { MAX_IP_LENGTH } from '../../../src/core/membership.js';
@@ -542,14 +542,14 @@ test('decodeBeat rejects a sparse array', () => {
 });
 
 describe('any message', () => {
-  test('survives a JSON round trip unchanged if it is valid', () => {
-    fc.assert(
+  test('survives a JSON round trip unchanged if it is valid', async () => {
+    await fc.assert(
       fc.property(arbitraryRequest, (request) => {
         expect(decodeRequest(JSON.parse(JSON.stringify(request)))).toEqual(request);
       }),
       { seed: SEED },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(arbitraryPeer, fc.boolean(), fc.maxSafeNat(), (peer, flag, number) => {
         const roundTrip = (decode: Decode, reply: object): void => {
           expect(decode(JSON.parse(JSON.stringify(reply)))).toEqual(reply);
@@ -562,7 +562,7 @@ describe('any message', () => {
     );
   });
 
-  test('is rejected with BAD_REQUEST or BAD_REPLY if it is invalid', () => {
+  test('is rejected with BAD_REQUEST or BAD_REPLY if it is invalid', async () => {
     const decoders: readonly (readonly [Decode, RaftErrorCode])[] = [
       [decodeRequest, 'BAD_REQUEST'],
       [decodeVote, 'BAD_REQUEST'],
@@ -578,7 +578,7 @@ describe('any message', () => {
       withNullPrototype: true,
       withSparseArray: true,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(raw, fc.constantFrom(...decoders), (value, [decode, code]) => {
         const error = refusal(decode, value);
         expect(error.code).toBe(code);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { readLongJson } from '../../../src/wire/long-json.js';
 import { FUZZ } from '../../stress/fuzz/hostile.js';
@@ -161,8 +161,8 @@ const broken = fc
   .tuple(json, fc.nat(), fc.constantFrom('', ',', '[', ']', '{', '}', '"', ':', ' ', '0'))
   .map(([text, at, letter]) => text.slice(0, at % text.length) + letter + text.slice((at % text.length) + 1));
 
-test('readLongJson agrees with JSON.parse on valid and invalid input', () => {
-  fc.assert(
+test('readLongJson agrees with JSON.parse on valid and invalid input', async () => {
+  await fc.assert(
     fc.property(fc.oneof(json, broken), fc.nat(60), (text, partLength) => {
       expect(outcome(() => read(text, partLength)[0])).toEqual(outcome(() => JSON.parse(text)));
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseTime } from '../../../src/wire/time.js';
 
@@ -34,10 +34,10 @@ test.each([
   expect(parse(`1970-01-01T00:00:00${fraction}Z`)).toBe(ms);
 });
 
-test('reads back every time that toISOString writes', () => {
+test('reads back every time that toISOString writes', async () => {
   const times = fc.integer({ min: 0, max: Date.UTC(9999, 0) });
   const readsBack = fc.property(times, (ms) => void expect(parse(new Date(ms).toISOString())).toBe(ms));
-  fc.assert(readsBack, { seed: 1, examples: [[0]] });
+  await fc.assert(readsBack, { seed: 1, examples: [[0]] });
 });
 
 test.each([

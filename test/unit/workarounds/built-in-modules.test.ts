@@ -1,9 +1,8 @@
 import { RaftNode } from 'raftbeat';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { ServiceAccount } from '../../../src/replicas/kubernetes/service-account.js';
 import { ValueCache } from '../../../src/replicas/value-cache.js';
 
-describe('without process.getBuiltinModule, as on Node 22.2,', () => {
+describe('without process.getBuiltinModule, as in a browser,', () => {
   beforeEach(() => {
     const { getBuiltinModule } = process;
     Object.assign(process, { getBuiltinModule: undefined });
@@ -21,9 +20,5 @@ describe('without process.getBuiltinModule, as on Node 22.2,', () => {
   test('a node with stopOnSignals leads', async () => {
     await using raft = new RaftNode({ ip: 'a', stopOnSignals: true });
     expect(await raft.elect()).toMatchObject({ fencingToken: 1 });
-  });
-
-  test('inKubernetes names the version that it needs', () => {
-    expect(() => new ServiceAccount('account')).toThrow('upgrade to 22.3 or later');
   });
 });

@@ -58,7 +58,7 @@ async function bundleOf(entry: URL): Promise<string> {
     packages: 'external',
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     outdir: 'node_modules/.cache/raftbeat',
     entryNames: 'explore-[hash]',
     outExtension: { '.js': '.mjs' },

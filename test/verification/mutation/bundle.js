@@ -29,7 +29,7 @@ export async function bundle(paths, mutated) {
     write: false,
     format: 'cjs',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     packages: 'external',
     define: { 'import.meta': 'mutation.meta' },
     // Removes the branches of the mutants that are not kept.

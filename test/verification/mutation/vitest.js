@@ -1,8 +1,8 @@
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { collectTests, getFn, startTests } from '@vitest/runner';
 import * as vitest from 'vitest';
+import { collectTests, startTests } from 'vitest/internal/browser';
 import { CLEANUPS } from './bundle.js';
 
 const CONFIG = {
@@ -48,7 +48,7 @@ export async function run(tests, done) {
     onBeforeRunTask(test) {
       if (isOver) test.mode = 'skip';
     },
-    runTask: (test) => Promise.race([getFn(test)(), silence.heard]),
+    runTask: (test) => Promise.race([vitest.TestRunner.getTestFn(test)(), silence.heard]),
     onAfterRunTask(test) {
       isOver = done(test);
     },

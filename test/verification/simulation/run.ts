@@ -136,6 +136,6 @@ async function main(): Promise<void> {
 
 if (process.argv.includes('--worker')) {
   process.once('message', (share) => {
-    void runShare(share as Share).then((result) => process.send?.(result, () => process.disconnect()));
+    void runShare(share as Share).then((result) => process.send?.(result, () => process.disconnect?.()));
   });
 } else await main();

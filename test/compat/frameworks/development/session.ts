@@ -12,7 +12,6 @@ const TOOLS = {
   nodemon: ['main.mjs', 'nodemon', '--signal', 'SIGTERM', '--no-update-notifier', '--no-stdin', 'main.mjs'],
   'tsx watch': ['main.mts', 'tsx', 'watch', '--clear-screen=false', 'main.mts'],
   'ts-node-dev': ['main.ts', 'ts-node-dev', '--transpile-only', '--no-notify', 'main.ts'],
-  // On Node 20, node-dev does not notice edits of an ES module.
   'node-dev': ['main.cjs', 'node-dev', '--notify=false', 'main.cjs'],
   Vite: ['main.mjs', 'node', 'vite-server.mjs'],
   node: ['main.mjs', 'node', 'main.mjs'],

@@ -1,4 +1,3 @@
-import { dirname } from 'node:path';
 import { afterAll, beforeAll, describe } from 'vitest';
 import { hasPostgres, type Postgres, startPostgres } from '../../../support/servers/postgres.js';
 import { Project } from '../project.js';
@@ -9,10 +8,9 @@ import { testJest, testService } from './service.js';
 
 /**
  * Defines the tests of one major version of NestJS. They share one installed and compiled project.
- * @param programs the directory that contains `node`
  */
-export async function testNest(versions: Versions, programs = dirname(process.execPath)): Promise<void> {
-  const project = new Project(programs);
+export async function testNest(versions: Versions): Promise<void> {
+  const project = new Project();
   beforeAll(() => scaffold(project, versions), 600_000);
   afterAll(() => project.remove());
 

@@ -46,7 +46,10 @@ const entries = Object.keys(exports)
   .filter((name) => name !== './package.json')
   .map((name) => name.replace('.', 'raftbeat'));
 const folder = mkdtempSync(join(tmpdir(), 'raftbeat-installed-'));
-const compiler = join(typescript === undefined ? ROOT : folder, 'node_modules/typescript');
+const compiler =
+  typescript === undefined
+    ? join(ROOT, 'node_modules/@typescript/native')
+    : join(folder, 'node_modules/typescript');
 let failures = 0;
 
 /** Runs a command in the consumer project and returns its output. Throws if it fails. */
@@ -142,14 +145,14 @@ async function checkOneCopy(): Promise<void> {
 async function checkTypes(): Promise<void> {
   const release: string = JSON.parse(readFileSync(join(compiler, 'package.json'), 'utf8')).version;
   const tsc = [join(compiler, 'bin/tsc'), '--noEmit', '--strict', '--target', 'es2022', '--types', 'node'];
-  // TypeScript 5 defaults to node10 resolution under "module": "commonjs". TypeScript 6 deprecates it.
-  if (!release.startsWith('5.')) tsc.push('--ignoreDeprecations', '6.0');
+  // TypeScript 5 defaults to node10 resolution under "module": "commonjs". Later versions default to bundler.
+  const commonJsResolution = release.startsWith('5.') ? 'node10' : 'bundler';
   copyFileSync(join(folder, 'types.ts'), join(folder, 'types.cts'));
   for (const [file, module, resolution] of [
     ['types.ts', 'NodeNext', 'NodeNext'],
     ['types.cts', 'NodeNext', 'NodeNext'],
     ['types.cts', 'Node16', 'Node16'],
-    ['types.ts', 'CommonJS', 'node10'],
+    ['types.ts', 'CommonJS', commonJsResolution],
     ['types.ts', 'ESNext', 'bundler'],
   ] as const)
     await check(

@@ -62,7 +62,7 @@ export class Chaos {
 
   /** Injects faults for `ms`, then heals the cluster and waits for it to converge. */
   run(ms: number): void {
-    for (const end = this.cluster.now + ms; this.cluster.now < end; ) {
+    for (const end = this.cluster.now + ms; this.cluster.now < end;) {
       this.#randomStep();
       this.cluster.run(1 + Math.floor(this.#random() * 40));
     }

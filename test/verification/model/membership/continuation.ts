@@ -53,7 +53,7 @@ export class Continuation {
 
   /** Executes outputs until no core has any left. */
   #settle(): void {
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = false;
       for (const core of this.#cores.values()) {
         const outputs = core.takeOutputs();
