@@ -52,7 +52,7 @@ jobs:
         with:
           node-version: 26
       - run: npm ci
-      - run: npx tsx test/compat/package/installed/run.ts --node "$OLDEST_NODE" --typescript 5.0
+      - run: npx tsx test/compat/package/installed/run.ts --node "$OLDEST_NODE" --typescript 5.6
   laptops:
     strategy:
       fail-fast: false

@@ -19,7 +19,7 @@ const CONFIG = {
 const SILENCE_MS = 1_500;
 
 // The worker state that Vitest's functions expect.
-globalThis.__vitest_worker__ = { config: { snapshotOptions: {} }, metaEnv: process.env };
+globalThis.__vitest_worker__ = { config: { snapshotOptions: {} }, ctx: {}, metaEnv: process.env };
 
 /** Loads a bundle's test files and returns their tests. Rethrows load errors. */
 export async function load(bundle, paths, mutation) {

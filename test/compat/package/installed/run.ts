@@ -91,10 +91,10 @@ function install(): void {
     copyFileSync(fileURLToPath(new URL(name, import.meta.url)), join(folder, name));
 }
 
-/** Returns a program that loads every subpath. `get` is either `import` or `require`. */
-function loaderProgram(get: string): string {
+/** Returns a program that loads the given subpaths. `get` is either `import` or `require`. */
+function loaderProgram(get: string, names: readonly string[] = entries): string {
   return `async function main() {
-    for (const name of ${JSON.stringify(entries)})
+    for (const name of ${JSON.stringify(names)})
       if (Object.keys(await ${get}(name)).length === 0) throw new Error(name + ' is empty');
     console.log('imported');
   }
@@ -188,9 +188,12 @@ async function checkAll(): Promise<void> {
   );
   await check('node, import', () => run(node, ['imports.mjs']), 'imported');
   await check('node, require', () => run(node, ['--no-warnings', 'requires.cjs']), 'imported');
+  // NestJS 12 itself needs require(esm). The `frameworks` part loads that subpath in Jest, with older versions.
+  const withoutNest = entries.filter((name) => name !== 'raftbeat/nestjs');
+  writeFileSync(join(folder, 'requires-commonjs.cjs'), loaderProgram('require', withoutNest));
   await check(
     'node, require without require(esm)',
-    () => run(node, ['--no-experimental-require-module', 'requires.cjs']),
+    () => run(node, ['--no-experimental-require-module', 'requires-commonjs.cjs']),
     'imported',
   );
   const ips = await freeAddresses(3);
