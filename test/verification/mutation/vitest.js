@@ -2,7 +2,7 @@ import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as vitest from 'vitest';
-import { collectTests, startTests } from 'vitest/internal/browser';
+import { collectTests, setSafeTimers, startTests } from 'vitest/internal/browser';
 import { CLEANUPS } from './bundle.js';
 
 const CONFIG = {
@@ -20,6 +20,8 @@ const SILENCE_MS = 1_500;
 
 // The worker state that Vitest's functions expect.
 globalThis.__vitest_worker__ = { config: { snapshotOptions: {} }, ctx: {}, metaEnv: process.env };
+// Otherwise a test's fake timers would also replace the timer of its timeout.
+setSafeTimers();
 
 /** Loads a bundle's test files and returns their tests. Rethrows load errors. */
 export async function load(bundle, paths, mutation) {
