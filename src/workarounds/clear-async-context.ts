@@ -1,8 +1,8 @@
 /**
  * The names of the private symbols under which an `AsyncResource` holds `AsyncLocalStorage` values. The first
- * is used with `--no-async-context-frame`, and the second otherwise.
+ * is the default. With `--no-async-context-frame`, Node 26.2 uses the second, and Node 26.15 the third.
  */
-const CONTEXT_SYMBOLS = ['kResourceStore', 'context_frame'];
+const CONTEXT_SYMBOLS = ['context_frame', 'kResourceStore', 'kAsyncLocalStorageContext'];
 
 /**
  * Removes all `AsyncLocalStorage` values from an `AsyncResource`, because Node has no API that creates an
