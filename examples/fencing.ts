@@ -13,10 +13,10 @@
 import { setTimeout as work } from 'node:timers/promises';
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
-import type { Guarded } from './fencing/guarded.js';
-import { inPostgres } from './fencing/postgres.js';
-import { inRedis } from './fencing/redis.js';
-import { inS3 } from './fencing/s3.js';
+import type { Guarded } from './fencing/guarded.ts';
+import { inPostgres } from './fencing/postgres.ts';
+import { inRedis } from './fencing/redis.ts';
+import { inS3 } from './fencing/s3.ts';
 
 const WORK_MS = 500;
 

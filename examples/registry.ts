@@ -10,8 +10,8 @@ import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Datum, MemoryStore, RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
-import { freeAddresses } from '../src/cli/demo/addresses.js';
-import { Services } from './registry/services.js';
+import { freeAddresses } from '../src/cli/demo/addresses.ts';
+import { Services } from './registry/services.ts';
 
 /** How long each step may take. */
 const TIME_LIMIT_MS = 40_000;

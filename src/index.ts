@@ -22,52 +22,52 @@
 
 // ---- Everyday use
 
-export { RaftNode, type RaftNodeEvents } from './node/node.js';
+export { RaftNode, type RaftNodeEvents } from './node/node.ts';
 
 // The options, jobs, events and errors of `RaftNode`, and the in-memory test doubles.
 
-export { RaftError, type RaftErrorCode, type RaftErrorDetails } from './core/errors.js';
+export { RaftError, type RaftErrorCode, type RaftErrorDetails } from './core/errors.ts';
 export {
   LeaderElectFinishedEvent,
   LeaderLostEvent,
   MakeLeaderEvent,
   type RaftEvents,
   StateChangeEvent,
-} from './core/events.js';
-export type { Member } from './core/membership.js';
-export type { PeerSnapshot, PeerState } from './core/peer.js';
-export type { RulesName } from './core/rules.js';
-export type { Timing } from './core/timing.js';
-export { MemoryGroupStore } from './host/group-store.js';
-export type { RaftNodeOptions } from './node/options.js';
-export type { Elector, ListenerMethod } from './runtime/elector.js';
-export type { RaftWarning } from './runtime/health/warnings.js';
-export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-runner.js';
-export { outsideJob } from './runtime/jobs/running-jobs.js';
-export type { PresetName, RuntimeOptions } from './runtime/options/options.js';
-export type { StopOptions } from './runtime/options/stop-options.js';
+} from './core/events.ts';
+export type { Member } from './core/membership.ts';
+export type { PeerSnapshot, PeerState } from './core/peer.ts';
+export type { RulesName } from './core/rules.ts';
+export type { Timing } from './core/timing.ts';
+export { MemoryGroupStore } from './host/group-store.ts';
+export type { RaftNodeOptions } from './node/options.ts';
+export type { Elector, ListenerMethod } from './runtime/elector.ts';
+export type { RaftWarning } from './runtime/health/warnings.ts';
+export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-runner.ts';
+export { outsideJob } from './runtime/jobs/running-jobs.ts';
+export type { PresetName, RuntimeOptions } from './runtime/options/options.ts';
+export type { StopOptions } from './runtime/options/stop-options.ts';
 export type {
   LogFields,
   Logger,
   LoggerOption,
   MessageLogger,
-} from './runtime/reporting/logger.js';
-export { MemoryStore } from './runtime/store/memory-store.js';
-export { MemoryNetwork, MemoryTransport } from './transports/memory.js';
+} from './runtime/reporting/logger.ts';
+export { MemoryStore } from './runtime/store/memory-store.ts';
+export { MemoryNetwork, MemoryTransport } from './transports/memory.ts';
 
 // ---- Registry and membership
 
-export type { RegistryLimits } from './core/registry/limits.js';
-export type { Revision } from './core/revision.js';
-export type { NacosChange, NacosData } from './node/nacos/data.js';
-export type { AddPeerOptions, Published, WriteOptions } from './node/registry/client.js';
-export type { Datum, DatumListener, KeyPattern } from './node/registry/watchers.js';
-export type { Recovery } from './runtime/store/recovery.js';
-export { recoverCluster } from './stores/recover.js';
+export type { RegistryLimits } from './core/registry/limits.ts';
+export type { Revision } from './core/revision.ts';
+export type { NacosChange, NacosData } from './node/nacos/data.ts';
+export type { AddPeerOptions, Published, WriteOptions } from './node/registry/client.ts';
+export type { Datum, DatumListener, KeyPattern } from './node/registry/watchers.ts';
+export type { Recovery } from './runtime/store/recovery.ts';
+export { recoverCluster } from './stores/recover.ts';
 
 // ---- Health and metrics
 
-export { checkVoters, type VotersCheck } from './runtime/gate/check-voters.js';
+export { checkVoters, type VotersCheck } from './runtime/gate/check-voters.ts';
 export type {
   AttemptCounts,
   CommonMetrics,
@@ -88,24 +88,24 @@ export type {
   ScheduleStatus,
   SentMetrics,
   Tally,
-} from './wire/metrics-reply.js';
+} from './wire/metrics-reply.ts';
 
 // ---- Extension points
 
-export type { StoredState } from './core/outputs.js';
-export type { Base, Batch, DataChanges, Op, StoredData, StoredDatum } from './core/registry/datum.js';
-export type { GroupStore } from './host/group-store.js';
-export type { NacosDatumStore } from './node/nacos/store.js';
-export type { Clock } from './runtime/clock.js';
-export type { RaftStore, Stored } from './runtime/store/store.js';
-export type { BroadcastOptions, Receive, RequestOptions, Transport } from './runtime/transport.js';
+export type { StoredState } from './core/outputs.ts';
+export type { Base, Batch, DataChanges, Op, StoredData, StoredDatum } from './core/registry/datum.ts';
+export type { GroupStore } from './host/group-store.ts';
+export type { NacosDatumStore } from './node/nacos/store.ts';
+export type { Clock } from './runtime/clock.ts';
+export type { RaftStore, Stored } from './runtime/store/store.ts';
+export type { BroadcastOptions, Receive, RequestOptions, Transport } from './runtime/transport.ts';
 
 // ---- Protocol core
 
-export { RaftCore } from './core/core.js';
-export { Membership, type Standpoint } from './core/membership.js';
-export { NacosDatums, type NacosHost, type NacosWrite } from './core/nacos/datums.js';
-export type { RaftCoreOptions } from './core/options.js';
+export { RaftCore } from './core/core.ts';
+export { Membership, type Standpoint } from './core/membership.ts';
+export { NacosDatums, type NacosHost, type NacosWrite } from './core/nacos/datums.ts';
+export type { RaftCoreOptions } from './core/options.ts';
 export type {
   AnswerOutput,
   ChangesOutput,
@@ -117,25 +117,25 @@ export type {
   Output,
   SaveOutput,
   SendOutput,
-} from './core/outputs.js';
-export { RaftPeer } from './core/peer.js';
-export { RaftPeerSet, type RaftPeerSetOptions } from './core/peer-set.js';
-export type { Dues } from './core/peer-table.js';
-export type { DatumChange, Datums } from './core/registry/datums.js';
-export type { ChangeWait } from './core/registry/member-changes.js';
-export type { MemberChange, StoredMember } from './core/registry/members.js';
-export { Registry, type RegistryHost, type RegistryOptions } from './core/registry/registry.js';
-export type { Addressed } from './core/registry/replication.js';
-export type { Snapshot } from './core/registry/snapshot.js';
-export type { Forwarded, MembersWrite, Write } from './core/registry/writes.js';
-export type { Rules } from './core/rules.js';
-export { type LateCalls, type MemberChanges, RaftController, type Watch } from './node/controller.js';
-export type { NacosRegistry } from './node/nacos/registry.js';
-export type { Submit } from './runtime/driving/mailbox.js';
+} from './core/outputs.ts';
+export { RaftPeer } from './core/peer.ts';
+export { RaftPeerSet, type RaftPeerSetOptions } from './core/peer-set.ts';
+export type { Dues } from './core/peer-table.ts';
+export type { DatumChange, Datums } from './core/registry/datums.ts';
+export type { ChangeWait } from './core/registry/member-changes.ts';
+export type { MemberChange, StoredMember } from './core/registry/members.ts';
+export { Registry, type RegistryHost, type RegistryOptions } from './core/registry/registry.ts';
+export type { Addressed } from './core/registry/replication.ts';
+export type { Snapshot } from './core/registry/snapshot.ts';
+export type { Forwarded, MembersWrite, Write } from './core/registry/writes.ts';
+export type { Rules } from './core/rules.ts';
+export { type LateCalls, type MemberChanges, RaftController, type Watch } from './node/controller.ts';
+export type { NacosRegistry } from './node/nacos/registry.ts';
+export type { Submit } from './runtime/driving/mailbox.ts';
 
 // ---- Wire types
 
-export type { ErrorReply } from './core/errors.js';
+export type { ErrorReply } from './core/errors.ts';
 export type {
   Beat,
   BeatReply,
@@ -152,7 +152,7 @@ export type {
   Transfer,
   Vote,
   VoteReply,
-} from './core/messages.js';
+} from './core/messages.ts';
 export type {
   NacosCommit,
   NacosDatum,
@@ -164,7 +164,7 @@ export type {
   NacosRemove,
   NacosRequest,
   NacosValue,
-} from './core/nacos/messages.js';
+} from './core/nacos/messages.ts';
 export type {
   BeatData,
   BeatDataReply,
@@ -179,7 +179,7 @@ export type {
   WriteReply,
   WritesReply,
   WritesRequest,
-} from './core/registry/messages.js';
+} from './core/registry/messages.ts';
 export type {
   BeatsReply,
   GroupReplies,
@@ -191,4 +191,4 @@ export type {
   RefusedBeat,
   ResignReply,
   StateReply,
-} from './wire/replies.js';
+} from './wire/replies.ts';

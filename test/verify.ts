@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
-import { ignoreShellSettings } from './support/shell-settings.js';
-import { tarball } from './support/tarball.js';
+import { ignoreShellSettings } from './support/shell-settings.ts';
+import { tarball } from './support/tarball.ts';
 
 ignoreShellSettings();
 

@@ -2,10 +2,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
-import { FULL_ONLY, IS_BRIEF } from './support/brief.js';
-import { withholdExtraCertificates } from './support/extra-certificates.js';
-import { LongFirst } from './support/sequencer.js';
-import { ignoreShellSettings } from './support/shell-settings.js';
+import { FULL_ONLY, IS_BRIEF } from './support/brief.ts';
+import { withholdExtraCertificates } from './support/extra-certificates.ts';
+import { LongFirst } from './support/sequencer.ts';
+import { ignoreShellSettings } from './support/shell-settings.ts';
 
 ignoreShellSettings();
 process.env['NODE_ENV'] = 'test';

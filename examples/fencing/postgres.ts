@@ -1,6 +1,6 @@
 /** Fencing in PostgreSQL: the UPDATE checks the token while it holds the row lock. */
 import pg from 'pg';
-import type { Guarded } from './guarded.js';
+import type { Guarded } from './guarded.ts';
 
 /** Concurrent CREATE TABLE statements can fail despite IF NOT EXISTS, so a lock serializes them. */
 const CREATE = `

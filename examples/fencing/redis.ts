@@ -1,6 +1,6 @@
 /** Fencing in Redis: a Lua script checks the token and writes atomically. */
 import { Redis } from 'ioredis';
-import type { Guarded } from './guarded.js';
+import type { Guarded } from './guarded.ts';
 
 const WRITE = `
   local last = tonumber(redis.call('HGET', KEYS[1], 'token') or '0')

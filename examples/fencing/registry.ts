@@ -1,6 +1,6 @@
 /** Fencing in the cluster's own registry, with compare-and-swap. It needs no external database. */
 import { RaftError, type RaftNode } from 'raftbeat';
-import type { Guarded } from './guarded.js';
+import type { Guarded } from './guarded.ts';
 
 interface Entry {
   readonly token: number;

@@ -5,7 +5,7 @@
  * This example sends unsigned requests. With the AWS SDK, set `IfMatch` or `IfNoneMatch` on a
  * `PutObjectCommand`.
  */
-import type { Guarded } from './guarded.js';
+import type { Guarded } from './guarded.ts';
 
 /** The statuses of a lost race: 409 for a concurrent conditional write, and 412 for a failed precondition. */
 const CONFLICT_STATUSES: readonly number[] = [409, 412];

@@ -1,5 +1,5 @@
-import { leaderOf, type PeerView, type Picture } from './picture.js';
-import type { Verb } from './run.js';
+import { leaderOf, type PeerView, type Picture } from './picture.ts';
+import type { Verb } from './run.ts';
 
 /**
  * The user's selection: a node (such as `a`), a link (such as `a-b`) or a message number. If the selection is

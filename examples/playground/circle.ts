@@ -1,8 +1,8 @@
-import type { Selection } from './choices.js';
-import { set, svg } from './dom.js';
-import { LinkMark, lineBetween } from './link-mark.js';
-import { PeerMark, type Point } from './peer-mark.js';
-import { isInFlight, type MessageView, type Picture, progressOf } from './picture.js';
+import type { Selection } from './choices.ts';
+import { set, svg } from './dom.ts';
+import { LinkMark, lineBetween } from './link-mark.ts';
+import { PeerMark, type Point } from './peer-mark.ts';
+import { isInFlight, type MessageView, type Picture, progressOf } from './picture.ts';
 
 /** The bounds of the node centers. The margin leaves room for arcs and labels. */
 const BOX = { left: 70, right: 330, top: 84, bottom: 350 };

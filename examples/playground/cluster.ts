@@ -1,10 +1,10 @@
 import { RaftNode } from 'raftbeat';
-import { Simulation } from '../../src/testing/sim/simulation.js';
-import { type Machine, SimState } from '../../src/testing/sim/state.js';
-import { LinkFaults } from './link-faults.js';
-import { Messages } from './messages.js';
-import type { Mode, PeerView, Picture } from './picture.js';
-import { type Action, IPS, type Run, type Verb } from './run.js';
+import { Simulation } from '../../src/testing/sim/simulation.ts';
+import { type Machine, SimState } from '../../src/testing/sim/state.ts';
+import { LinkFaults } from './link-faults.ts';
+import { Messages } from './messages.ts';
+import type { Mode, PeerView, Picture } from './picture.ts';
+import { type Action, IPS, type Run, type Verb } from './run.ts';
 
 /** The library's default election timeout. */
 const ELECTION_TIMEOUT_MS = 500;

@@ -1,6 +1,6 @@
-import type { LinkWeather } from '../../src/testing/sim/faults.js';
-import type { SimNetwork } from '../../src/testing/sim/network.js';
-import type { LinkFault } from './picture.js';
+import type { LinkWeather } from '../../src/testing/sim/faults.ts';
+import type { SimNetwork } from '../../src/testing/sim/network.ts';
+import type { LinkFault } from './picture.ts';
 
 /** Maps an action name to the network fault that the action injects. */
 const BEGINS: Readonly<Record<string, LinkFault>> = { cut: 'cut', slow: 'slow', lossy: 'lossy' };

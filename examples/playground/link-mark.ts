@@ -1,6 +1,6 @@
-import { set, svg } from './dom.js';
-import { PEER_R, type Point } from './peer-mark.js';
-import type { LinkFault, Picture } from './picture.js';
+import { set, svg } from './dom.ts';
+import { PEER_R, type Point } from './peer-mark.ts';
+import type { LinkFault, Picture } from './picture.ts';
 
 /** The distance between the two lines of a link, one for each direction. */
 const APART = 3;

@@ -1,10 +1,10 @@
-import { html, part, write } from './dom.js';
-import type { Live } from './live.js';
-import type { Palette } from './palette.js';
-import { leaderOf } from './picture.js';
-import { type Run, SIZES } from './run.js';
-import { Timeline } from './timeline.js';
-import { tourText } from './tour.js';
+import { html, part, write } from './dom.ts';
+import type { Live } from './live.ts';
+import type { Palette } from './palette.ts';
+import { leaderOf } from './picture.ts';
+import { type Run, SIZES } from './run.ts';
+import { Timeline } from './timeline.ts';
+import { tourText } from './tour.ts';
 
 const LOG_LINES = 60;
 /** The text that tells the user which safety guarantees the simulator checks. */

@@ -1,7 +1,7 @@
-import { Cluster } from './cluster.js';
-import { leaderOf, type Picture } from './picture.js';
-import { type Action, type Run, toTenths, type Verb } from './run.js';
-import type { Show } from './show.js';
+import { Cluster } from './cluster.ts';
+import { leaderOf, type Picture } from './picture.ts';
+import { type Action, type Run, toTenths, type Verb } from './run.ts';
+import type { Show } from './show.ts';
 
 const BACK_MS = 10;
 /** How far the Step button advances if no event occurs, in ms. */

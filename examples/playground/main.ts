@@ -1,17 +1,17 @@
-import type { Selection } from './choices.js';
-import { Circle } from './circle.js';
-import { part, write } from './dom.js';
-import { Live } from './live.js';
-import { LiveControls, leaderText } from './live-controls.js';
-import { newPalette } from './palette.js';
-import { Panel } from './panel.js';
-import { Player } from './player.js';
-import { fromHash, IPS, NEW_RUN, type Run, toHash, type Verb } from './run.js';
-import { ScenarioShow } from './scenario.js';
-import { SCENARIO_NAMES, scenarioText } from './scenario-files.js';
-import { ScenarioPanel } from './scenario-panel.js';
-import type { Show } from './show.js';
-import { onClick, Transport } from './transport.js';
+import type { Selection } from './choices.ts';
+import { Circle } from './circle.ts';
+import { part, write } from './dom.ts';
+import { Live } from './live.ts';
+import { LiveControls, leaderText } from './live-controls.ts';
+import { newPalette } from './palette.ts';
+import { Panel } from './panel.ts';
+import { Player } from './player.ts';
+import { fromHash, IPS, NEW_RUN, type Run, toHash, type Verb } from './run.ts';
+import { ScenarioShow } from './scenario.ts';
+import { SCENARIO_NAMES, scenarioText } from './scenario-files.ts';
+import { ScenarioPanel } from './scenario-panel.ts';
+import type { Show } from './show.ts';
+import { onClick, Transport } from './transport.ts';
 
 /** The debounce delay for URL updates, in ms. */
 const LINK_MS = 100;

@@ -1,6 +1,6 @@
 import type { RaftReply, RaftRequest } from 'raftbeat';
-import type { Flight } from '../../src/testing/sim/network.js';
-import type { MessageKind, MessageView } from './picture.js';
+import type { Flight } from '../../src/testing/sim/network.ts';
+import type { MessageKind, MessageView } from './picture.ts';
 
 /** How long to keep a message after it was sent, in ms. */
 const KEPT_MS = 4_000;

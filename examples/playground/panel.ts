@@ -1,7 +1,7 @@
-import { type Choice, choicesFor, type Selection, selectedPeer } from './choices.js';
-import { html, part, write } from './dom.js';
-import { isInFlight, type MessageView, modeText, type PeerView, type Picture } from './picture.js';
-import type { Verb } from './run.js';
+import { type Choice, choicesFor, type Selection, selectedPeer } from './choices.ts';
+import { html, part, write } from './dom.ts';
+import { isInFlight, type MessageView, modeText, type PeerView, type Picture } from './picture.ts';
+import type { Verb } from './run.ts';
 
 /** Shows the selection's details and available actions. */
 export class Panel {

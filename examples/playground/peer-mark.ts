@@ -1,5 +1,5 @@
-import { set, svg, write } from './dom.js';
-import { modeText, type PeerView, type Picture } from './picture.js';
+import { set, svg, write } from './dom.ts';
+import { modeText, type PeerView, type Picture } from './picture.ts';
 
 export interface Point {
   readonly x: number;

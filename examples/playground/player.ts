@@ -1,4 +1,4 @@
-import type { Show } from './show.js';
+import type { Show } from './show.ts';
 
 /** Caps the frame duration, in ms, so that time does not jump after the tab was hidden. */
 const MAX_FRAME_MS = 100;

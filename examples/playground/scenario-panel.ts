@@ -1,6 +1,6 @@
-import { html, part } from './dom.js';
-import type { Outcome, ScenarioShow } from './scenario.js';
-import { SCENARIO_NAMES, scenarioText } from './scenario-files.js';
+import { html, part } from './dom.ts';
+import type { Outcome, ScenarioShow } from './scenario.ts';
+import { SCENARIO_NAMES, scenarioText } from './scenario-files.ts';
 
 /** The scenario picker and the current scenario's script. */
 export class ScenarioPanel {

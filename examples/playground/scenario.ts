@@ -1,11 +1,11 @@
-import { L, LEASE } from '../../test/support/core/cluster.js';
-import type { Mail, ScenarioCluster } from '../../test/unit/scenarios/cluster.js';
-import { Scenario } from '../../test/unit/scenarios/commands.js';
-import type { Process } from '../../test/unit/scenarios/process.js';
-import { modeOf, votesOf } from './cluster.js';
-import type { LinkFault, MessageKind, MessageView, PeerView, Picture } from './picture.js';
-import { readScript, type ScriptLine } from './script.js';
-import type { Show } from './show.js';
+import { L, LEASE } from '../../test/support/core/cluster.ts';
+import type { Mail, ScenarioCluster } from '../../test/unit/scenarios/cluster.ts';
+import { Scenario } from '../../test/unit/scenarios/commands.ts';
+import type { Process } from '../../test/unit/scenarios/process.ts';
+import { modeOf, votesOf } from './cluster.ts';
+import type { LinkFault, MessageKind, MessageView, PeerView, Picture } from './picture.ts';
+import { readScript, type ScriptLine } from './script.ts';
+import type { Show } from './show.ts';
 
 /** How long to show each line while playing, in ms. */
 const LINE_MS = 1_000;

@@ -1,4 +1,4 @@
-import type { Picture } from './picture.js';
+import type { Picture } from './picture.ts';
 
 /** Something that can be played: a run of a cluster, or a scenario. */
 export interface Show {

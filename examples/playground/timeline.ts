@@ -1,7 +1,7 @@
-import type { Cluster, Span } from './cluster.js';
-import type { Palette } from './palette.js';
-import { type MessageView, type Picture, progressOf } from './picture.js';
-import type { Action } from './run.js';
+import type { Cluster, Span } from './cluster.ts';
+import type { Palette } from './palette.ts';
+import { type MessageView, type Picture, progressOf } from './picture.ts';
+import type { Action } from './run.ts';
 
 const ROW = 34;
 const TOP = 22;

@@ -1,6 +1,6 @@
-import type { Live } from './live.js';
-import { leaderOf } from './picture.js';
-import type { Action } from './run.js';
+import type { Live } from './live.ts';
+import { leaderOf } from './picture.ts';
+import type { Action } from './run.ts';
 
 /**
  * Returns the text of the current tour step. The tour keeps no state of its own, because a link or the slider

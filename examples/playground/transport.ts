@@ -1,8 +1,8 @@
-import type { Selection } from './choices.js';
-import { part, write } from './dom.js';
-import { listenForKeys } from './keys.js';
-import { IPS } from './run.js';
-import type { Show } from './show.js';
+import type { Selection } from './choices.ts';
+import { part, write } from './dom.ts';
+import { listenForKeys } from './keys.ts';
+import { IPS } from './run.ts';
+import type { Show } from './show.ts';
 
 export interface TransportCommands {
   toggle(): void;

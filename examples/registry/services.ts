@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Member } from 'raftbeat';
-import type { Command, Message } from './service.js';
+import type { Command, Message } from './service.ts';
 
 const SERVICE = fileURLToPath(new URL('service.ts', import.meta.url));
 

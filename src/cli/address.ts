@@ -1,4 +1,4 @@
-import { usageError } from './command.js';
+import { usageError } from './command.ts';
 
 const SCHEME = /^\s*\w+:\/\//;
 

@@ -1,25 +1,25 @@
-import { RaftError } from '../core/errors.js';
-import type { RaftRequest } from '../core/messages.js';
-import { errorField } from '../runtime/errors.js';
-import { AUTH_HEADER, HttpAuth, signableRead } from '../transports/http/auth.js';
+import { RaftError } from '../core/errors.ts';
+import type { RaftRequest } from '../core/messages.ts';
+import { errorField } from '../runtime/errors.ts';
+import { AUTH_HEADER, HttpAuth, signableRead } from '../transports/http/auth.ts';
 import {
   HttpClient,
   type HttpIncoming,
   RawHttpClient,
   type RawHttpClientOptions,
-} from '../transports/http/client.js';
-import { describeBlocked } from '../transports/http/client-errors.js';
-import { BODY_LIMIT_BYTES, settingsOf } from '../transports/http/options.js';
-import { CONTENT_TYPE, mediaType } from '../transports/http/wire.js';
-import { AUTH_WINDOW_MS } from '../transports/shared/secret.js';
-import { REMOTE_ERROR_CODES, replyFields } from '../wire/error-reply.js';
-import type { Fields } from '../wire/fields.js';
-import { tryParseJson } from '../wire/parse-json.js';
-import { isReplayRejection } from '../wire/phrases.js';
-import { readView, type View } from '../wire/state-view.js';
-import type { Address } from './address.js';
-import { usageError } from './command.js';
-import { type ClientOptions, findSecret } from './options.js';
+} from '../transports/http/client.ts';
+import { describeBlocked } from '../transports/http/client-errors.ts';
+import { BODY_LIMIT_BYTES, settingsOf } from '../transports/http/options.ts';
+import { CONTENT_TYPE, mediaType } from '../transports/http/wire.ts';
+import { AUTH_WINDOW_MS } from '../transports/shared/secret.ts';
+import { REMOTE_ERROR_CODES, replyFields } from '../wire/error-reply.ts';
+import type { Fields } from '../wire/fields.ts';
+import { tryParseJson } from '../wire/parse-json.ts';
+import { isReplayRejection } from '../wire/phrases.ts';
+import { readView, type View } from '../wire/state-view.ts';
+import type { Address } from './address.ts';
+import { usageError } from './command.ts';
+import { type ClientOptions, findSecret } from './options.ts';
 
 /**
  * The error codes that an admin command can return, including failures of the node's own requests

@@ -1,5 +1,5 @@
-import { RaftError } from '../core/errors.js';
-import { errorField } from '../runtime/errors.js';
+import { RaftError } from '../core/errors.ts';
+import { errorField } from '../runtime/errors.ts';
 
 export interface Command {
   readonly usage: string;

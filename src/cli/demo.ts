@@ -1,12 +1,12 @@
 import { constants } from 'node:os';
 import { parseArgs } from 'node:util';
-import { errorField } from '../runtime/errors.js';
-import type { Command } from './command.js';
-import { freeAddresses } from './demo/addresses.js';
-import { DemoCluster, type Member } from './demo/cluster.js';
-import { judge } from './demo/ledger.js';
-import { openScreen } from './demo/screen.js';
-import { EMULATES_SIGNALS } from './demo/signals.js';
+import { errorField } from '../runtime/errors.ts';
+import type { Command } from './command.ts';
+import { freeAddresses } from './demo/addresses.ts';
+import { DemoCluster, type Member } from './demo/cluster.ts';
+import { judge } from './demo/ledger.ts';
+import { openScreen } from './demo/screen.ts';
+import { EMULATES_SIGNALS } from './demo/signals.ts';
 
 /**
  * Runs a three-process cluster over HTTP with file stores. Each of three successive leaders receives a signal

@@ -1,5 +1,5 @@
 // Names the jobs and schedules that are in trouble, for `raftbeat state`.
-import type { ReportedFault, VotingStatus } from '../wire/voting-status.js';
+import type { ReportedFault, VotingStatus } from '../wire/voting-status.ts';
 
 const MAX_LINES = 10;
 

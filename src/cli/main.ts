@@ -1,17 +1,17 @@
 #!/usr/bin/env node
 import { readFileSync } from 'node:fs';
-import { textOf } from '../core/errors.js';
-import { errorField } from '../runtime/errors.js';
-import { sanitize } from '../runtime/reporting/printable.js';
-import { redactUrl } from './address.js';
-import { type Command, isUsageError, usageError } from './command.js';
-import { demo } from './demo.js';
-import { members } from './members.js';
-import { recover } from './recover.js';
-import { resign } from './resign.js';
-import { schedules } from './schedules.js';
-import { state } from './state.js';
-import { witness } from './witness.js';
+import { textOf } from '../core/errors.ts';
+import { errorField } from '../runtime/errors.ts';
+import { sanitize } from '../runtime/reporting/printable.ts';
+import { redactUrl } from './address.ts';
+import { type Command, isUsageError, usageError } from './command.ts';
+import { demo } from './demo.ts';
+import { members } from './members.ts';
+import { recover } from './recover.ts';
+import { resign } from './resign.ts';
+import { schedules } from './schedules.ts';
+import { state } from './state.ts';
+import { witness } from './witness.ts';
 
 const COMMANDS: Readonly<Record<string, Command>> = {
   demo,

@@ -1,13 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { RaftError } from '../core/errors.js';
-import { MAX_PRIORITY } from '../core/membership.js';
-import type { MembersRequest } from '../core/messages.js';
-import { unelectableWarning } from '../node/registry/registry-warnings.js';
-import { decodeVotingStatus } from '../wire/voting-status.js';
-import { type Address, readAddress } from './address.js';
-import { fetchState, fetchView, sendAdminCommand } from './client.js';
-import { type Command, isUsageError, usageError } from './command.js';
+import { RaftError } from '../core/errors.ts';
+import { MAX_PRIORITY } from '../core/membership.ts';
+import type { MembersRequest } from '../core/messages.ts';
+import { unelectableWarning } from '../node/registry/registry-warnings.ts';
+import { decodeVotingStatus } from '../wire/voting-status.ts';
+import { type Address, readAddress } from './address.ts';
+import { fetchState, fetchView, sendAdminCommand } from './client.ts';
+import { type Command, isUsageError, usageError } from './command.ts';
 import {
   CLIENT_FLAGS,
   CLIENT_HELP,
@@ -16,8 +16,8 @@ import {
   readClientOptions,
   SECRET_FILE_HELP,
   SECRET_HELP,
-} from './options.js';
-import { tableOf } from './table.js';
+} from './options.ts';
+import { tableOf } from './table.ts';
 
 const CHANGES = {
   add: { action: 'addPeer', done: 'was added as an observer; promote it to make it a voter' },

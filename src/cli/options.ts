@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import type { SecureContextOptions } from 'node:tls';
-import { MAX_MS } from '../core/timing.js';
-import { checkEnvFile } from '../env/env-file.js';
-import { secretWarnings } from '../env/mistakes.js';
-import { readSecretFile, readSecrets, secretVariables } from '../env/parse.js';
-import { isEmpty } from '../transports/http/credentials.js';
-import { usageError } from './command.js';
+import { MAX_MS } from '../core/timing.ts';
+import { checkEnvFile } from '../env/env-file.ts';
+import { secretWarnings } from '../env/mistakes.ts';
+import { readSecretFile, readSecrets, secretVariables } from '../env/parse.ts';
+import { isEmpty } from '../transports/http/credentials.ts';
+import { usageError } from './command.ts';
 
 /** The `parseArgs` options shared by all commands that contact a node. */
 export const CLIENT_FLAGS = {

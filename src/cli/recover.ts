@@ -1,11 +1,11 @@
 import { type Stats, statSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { MEMBERS_KEY } from '../core/registry/members.js';
-import { recoverGroups } from '../host/recover-groups.js';
-import { FileGroupStore, FileStore } from '../stores/file/file.js';
-import { resolveStorePath } from '../stores/paths.js';
-import { recoverCluster } from '../stores/recover.js';
-import { type Command, usageError } from './command.js';
+import { MEMBERS_KEY } from '../core/registry/members.ts';
+import { recoverGroups } from '../host/recover-groups.ts';
+import { FileGroupStore, FileStore } from '../stores/file/file.ts';
+import { resolveStorePath } from '../stores/paths.ts';
+import { recoverCluster } from '../stores/recover.ts';
+import { type Command, usageError } from './command.ts';
 
 export const recover: Command = {
   usage: 'recover ID PATH',

@@ -1,9 +1,9 @@
 import { parseArgs } from 'node:util';
-import { RaftError } from '../core/errors.js';
-import { readAddress } from './address.js';
-import { fetchView, sendAdminCommand } from './client.js';
-import { type Command, usageError } from './command.js';
-import { CLIENT_FLAGS, CLIENT_HELP, readAdminOptions, SECRET_FILE_HELP, SECRET_HELP } from './options.js';
+import { RaftError } from '../core/errors.ts';
+import { readAddress } from './address.ts';
+import { fetchView, sendAdminCommand } from './client.ts';
+import { type Command, usageError } from './command.ts';
+import { CLIENT_FLAGS, CLIENT_HELP, readAdminOptions, SECRET_FILE_HELP, SECRET_HELP } from './options.ts';
 
 const OPTIONS = { ...CLIENT_FLAGS, to: { type: 'string' }, 'secret-file': { type: 'string' } } as const;
 

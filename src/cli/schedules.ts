@@ -1,8 +1,8 @@
 import { parseArgs } from 'node:util';
-import type { ScheduleAction, SchedulesRequest } from '../wire/schedules.js';
-import { parseTime } from '../wire/time.js';
-import { rejectCredentials } from './address.js';
-import { type Command, usageError } from './command.js';
+import type { ScheduleAction, SchedulesRequest } from '../wire/schedules.ts';
+import { parseTime } from '../wire/time.ts';
+import { rejectCredentials } from './address.ts';
+import { type Command, usageError } from './command.ts';
 import {
   CLIENT_FLAGS,
   CLIENT_HELP,
@@ -10,12 +10,12 @@ import {
   readClientOptions,
   readSecret,
   SECRET_FILE_HELP,
-} from './options.js';
-import { askDashboard, checkToken } from './schedules/dashboard-client.js';
-import { describeAction, describeList, describeSchedule, jsonOf } from './schedules/format.js';
-import { readHeaders } from './schedules/headers.js';
-import { askNode } from './schedules/node-client.js';
-import { readActionReply, readReport } from './schedules/replies.js';
+} from './options.ts';
+import { askDashboard, checkToken } from './schedules/dashboard-client.ts';
+import { describeAction, describeList, describeSchedule, jsonOf } from './schedules/format.ts';
+import { readHeaders } from './schedules/headers.ts';
+import { askNode } from './schedules/node-client.ts';
+import { readActionReply, readReport } from './schedules/replies.ts';
 
 const OPTIONS = {
   ...CLIENT_FLAGS,

@@ -1,24 +1,24 @@
 import { parseArgs } from 'node:util';
-import { nodeIdKey } from '../core/node-id.js';
-import { type Agreement, agreementOf, type Finding, findingOf } from '../runtime/gate/agreement.js';
-import { describeExcused } from '../runtime/gate/excused-groups.js';
-import { judgeVoters } from '../runtime/gate/verdict.js';
-import { sanitize } from '../runtime/reporting/printable.js';
-import { parseEndpoint } from '../transports/shared/endpoint.js';
-import type { View } from '../wire/state-view.js';
-import type { ReportedHealth } from '../wire/voting-status.js';
-import { type Address, readAddress, rejectCredentials } from './address.js';
-import { fetchState } from './client.js';
-import { type Command, isUsageError, usageError } from './command.js';
-import { describeTroubledJobs, troubledJobsOf } from './job-faults.js';
+import { nodeIdKey } from '../core/node-id.ts';
+import { type Agreement, agreementOf, type Finding, findingOf } from '../runtime/gate/agreement.ts';
+import { describeExcused } from '../runtime/gate/excused-groups.ts';
+import { judgeVoters } from '../runtime/gate/verdict.ts';
+import { sanitize } from '../runtime/reporting/printable.ts';
+import { parseEndpoint } from '../transports/shared/endpoint.ts';
+import type { View } from '../wire/state-view.ts';
+import type { ReportedHealth } from '../wire/voting-status.ts';
+import { type Address, readAddress, rejectCredentials } from './address.ts';
+import { fetchState } from './client.ts';
+import { type Command, isUsageError, usageError } from './command.ts';
+import { describeTroubledJobs, troubledJobsOf } from './job-faults.ts';
 import {
   CLIENT_FLAGS,
   CLIENT_HELP,
   type ClientOptions,
   readClientOptions,
   SECRET_FILE_HELP,
-} from './options.js';
-import { tableOf } from './table.js';
+} from './options.ts';
+import { tableOf } from './table.ts';
 
 const OPTIONS = {
   ...CLIENT_FLAGS,

@@ -1,21 +1,21 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { RaftError } from '../core/errors.js';
-import type { Member } from '../core/membership.js';
-import { isSameNodeId } from '../core/node-id.js';
-import { memberWithoutScheme, toEndpoint, withoutScheme } from '../env/address.js';
-import { idOf, parseMembers, SECRET_VARIABLES, secretVariables } from '../env/parse.js';
-import { RaftNode } from '../node/node.js';
-import { refuseOutsideDevelopment } from '../runtime/development.js';
-import { sanitize } from '../runtime/reporting/printable.js';
-import type { Receive, Transport } from '../runtime/transport.js';
-import { FileStore } from '../stores/file/file.js';
-import { type PathSetting, relativePathProblems } from '../stores/paths.js';
-import { HttpTransport } from '../transports/http/http.js';
-import { withOptOut } from '../transports/shared/secret.js';
-import { type Command, usageError } from './command.js';
-import { readSecret, SECRET_FILE_HELP } from './options.js';
+import { RaftError } from '../core/errors.ts';
+import type { Member } from '../core/membership.ts';
+import { isSameNodeId } from '../core/node-id.ts';
+import { memberWithoutScheme, toEndpoint, withoutScheme } from '../env/address.ts';
+import { idOf, parseMembers, SECRET_VARIABLES, secretVariables } from '../env/parse.ts';
+import { RaftNode } from '../node/node.ts';
+import { refuseOutsideDevelopment } from '../runtime/development.ts';
+import { sanitize } from '../runtime/reporting/printable.ts';
+import type { Receive, Transport } from '../runtime/transport.ts';
+import { FileStore } from '../stores/file/file.ts';
+import { type PathSetting, relativePathProblems } from '../stores/paths.ts';
+import { HttpTransport } from '../transports/http/http.ts';
+import { withOptOut } from '../transports/shared/secret.ts';
+import { type Command, usageError } from './command.ts';
+import { readSecret, SECRET_FILE_HELP } from './options.ts';
 
 const OPTIONS = {
   members: { type: 'string' },

@@ -1,15 +1,15 @@
-import { scheduleCampaign } from './election-timer.js';
-import { type RaftError, unknownPeerText } from './errors.js';
-import { checkRejoined, joinPhase } from './joining/joining.js';
-import { stepDown } from './leader.js';
-import type { Beat, Vote } from './messages.js';
-import { refusal, reportedRefusal } from './outgoing.js';
-import type { PeerSnapshot } from './peer.js';
-import { isBoundToAnother } from './promise.js';
-import { otherSender, wrongSenderError } from './reply-sender.js';
-import type { Revision } from './revision.js';
-import type { Core } from './state.js';
-import { isNewerMemberList, mayLead, pendingMemberEntries } from './voting-rights.js';
+import { scheduleCampaign } from './election-timer.ts';
+import { type RaftError, unknownPeerText } from './errors.ts';
+import { checkRejoined, joinPhase } from './joining/joining.ts';
+import { stepDown } from './leader.ts';
+import type { Beat, Vote } from './messages.ts';
+import { refusal, reportedRefusal } from './outgoing.ts';
+import type { PeerSnapshot } from './peer.ts';
+import { isBoundToAnother } from './promise.ts';
+import { otherSender, wrongSenderError } from './reply-sender.ts';
+import type { Revision } from './revision.ts';
+import type { Core } from './state.ts';
+import { isNewerMemberList, mayLead, pendingMemberEntries } from './voting-rights.ts';
 
 // This file holds the admission checks. `core.ts` applies them to each message before a role handles the
 // message.

@@ -1,11 +1,11 @@
-import { retryWithin, scheduleRetry } from './election-timer.js';
-import { elected } from './leader.js';
-import type { Draft, Vote, VoteReply } from './messages.js';
-import { lastRevision, send, snapshot } from './outgoing.js';
-import { type PeerSnapshot, reportedBy } from './peer.js';
-import { save } from './persistence.js';
-import type { Core, PreVoteRound } from './state.js';
-import { mayLeadInterim, replyCounts } from './voting-rights.js';
+import { retryWithin, scheduleRetry } from './election-timer.ts';
+import { elected } from './leader.ts';
+import type { Draft, Vote, VoteReply } from './messages.ts';
+import { lastRevision, send, snapshot } from './outgoing.ts';
+import { type PeerSnapshot, reportedBy } from './peer.ts';
+import { save } from './persistence.ts';
+import type { Core, PreVoteRound } from './state.ts';
+import { mayLeadInterim, replyCounts } from './voting-rights.ts';
 
 // When its election timer fires, a follower first holds a pre-vote. The follower increments its term and
 // requests votes only if a quorum agrees. Otherwise a node returning from a network partition would depose a

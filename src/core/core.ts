@@ -1,11 +1,11 @@
-import * as admission from './admission.js';
-import * as candidate from './candidate.js';
-import { becomeIneligible } from './election-timer.js';
-import { RAFTBEAT_ELECTIONS } from './elections.js';
-import { assert, type RaftError } from './errors.js';
-import * as follower from './follower.js';
-import { invalidTime, runInput, runRequest } from './input.js';
-import type { AwaitedVoter } from './joining/founding.js';
+import * as admission from './admission.ts';
+import * as candidate from './candidate.ts';
+import { becomeIneligible } from './election-timer.ts';
+import { RAFTBEAT_ELECTIONS } from './elections.ts';
+import { assert, type RaftError } from './errors.ts';
+import * as follower from './follower.ts';
+import { invalidTime, runInput, runRequest } from './input.ts';
+import type { AwaitedVoter } from './joining/founding.ts';
 import {
   awaitedVoters,
   beginRejoin,
@@ -16,12 +16,12 @@ import {
   onPeerReply,
   queryLeaderForRejoin,
   tickJoining,
-} from './joining/joining.js';
-import { peerReply } from './joining/peer-reply.js';
-import * as leader from './leader.js';
-import { ageLease, holdsLease, leaseLeftMs } from './leadership.js';
-import type { Beat, BeatReply, PeerReply, RaftRequest, Transfer, Vote, VoteReply } from './messages.js';
-import type { NacosDatums } from './nacos/datums.js';
+} from './joining/joining.ts';
+import { peerReply } from './joining/peer-reply.ts';
+import * as leader from './leader.ts';
+import { ageLease, holdsLease, leaseLeftMs } from './leadership.ts';
+import type { Beat, BeatReply, PeerReply, RaftRequest, Transfer, Vote, VoteReply } from './messages.ts';
+import type { NacosDatums } from './nacos/datums.ts';
 import {
   checkCoreOptions,
   newNacosDatums,
@@ -29,27 +29,27 @@ import {
   type RaftCoreOptions,
   readStored,
   reportMisplacedOptions,
-} from './options.js';
-import { refusal, snapshot } from './outgoing.js';
-import type { Output, StoredState } from './outputs.js';
-import type { PeerSnapshot, RaftPeer } from './peer.js';
-import type { RaftPeerSet } from './peer-set.js';
-import { markDurable, saveForReply } from './persistence.js';
-import { isPromisedTo } from './promise.js';
-import { ElectionTimeouts } from './ranking.js';
-import type { DataChanges } from './registry/datum.js';
-import type { Datums } from './registry/datums.js';
-import type { MemberChange } from './registry/members.js';
-import type { DatumsReply, KeysReply, ListedKey } from './registry/messages.js';
-import type { Registry } from './registry/registry.js';
-import type { MembersWrite, Write } from './registry/writes.js';
-import { NO_REVISION, type Revision } from './revision.js';
-import type { SharedLease } from './shared-lease.js';
-import { type CoreState, type Elections, newCoreState } from './state.js';
-import { acceptSteady, isSteady } from './steady-heartbeat.js';
-import { restoreTerm, withNumericTerm } from './term.js';
-import { resolveTiming, type Timing } from './timing.js';
-import { applyMembers, votes } from './voting-rights.js';
+} from './options.ts';
+import { refusal, snapshot } from './outgoing.ts';
+import type { Output, StoredState } from './outputs.ts';
+import type { PeerSnapshot, RaftPeer } from './peer.ts';
+import type { RaftPeerSet } from './peer-set.ts';
+import { markDurable, saveForReply } from './persistence.ts';
+import { isPromisedTo } from './promise.ts';
+import { ElectionTimeouts } from './ranking.ts';
+import type { DataChanges } from './registry/datum.ts';
+import type { Datums } from './registry/datums.ts';
+import type { MemberChange } from './registry/members.ts';
+import type { DatumsReply, KeysReply, ListedKey } from './registry/messages.ts';
+import type { Registry } from './registry/registry.ts';
+import type { MembersWrite, Write } from './registry/writes.ts';
+import { NO_REVISION, type Revision } from './revision.ts';
+import type { SharedLease } from './shared-lease.ts';
+import { type CoreState, type Elections, newCoreState } from './state.ts';
+import { acceptSteady, isSteady } from './steady-heartbeat.ts';
+import { restoreTerm, withNumericTerm } from './term.ts';
+import { resolveTiming, type Timing } from './timing.ts';
+import { applyMembers, votes } from './voting-rights.ts';
 
 /**
  * One node's election protocol, as a pure state machine. A driver passes it messages and the time; it never

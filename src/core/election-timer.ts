@@ -1,4 +1,4 @@
-import type { Core } from './state.js';
+import type { Core } from './state.ts';
 // Every change to the election timer goes through this file. `ElectionTimeouts` adds this node's rank and the
 // jitter.
 

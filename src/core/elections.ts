@@ -1,12 +1,12 @@
-import { scheduleCampaign, scheduleRetry } from './election-timer.js';
-import { becomeFollower, nextDue, tickFollower } from './follower.js';
-import { startJoining } from './joining/joining.js';
-import { changeDue, tickLeader } from './leader.js';
-import type { Vote, VoteReply } from './messages.js';
-import { beginStartupWait } from './promise.js';
-import type { Core, Elections } from './state.js';
-import { answerPreVote, answerVote } from './voter.js';
-import { applyMembers } from './voting-rights.js';
+import { scheduleCampaign, scheduleRetry } from './election-timer.ts';
+import { becomeFollower, nextDue, tickFollower } from './follower.ts';
+import { startJoining } from './joining/joining.ts';
+import { changeDue, tickLeader } from './leader.ts';
+import type { Vote, VoteReply } from './messages.ts';
+import { beginStartupWait } from './promise.ts';
+import type { Core, Elections } from './state.ts';
+import { answerPreVote, answerVote } from './voter.ts';
+import { applyMembers } from './voting-rights.ts';
 
 /** The default election rules (section 3). Their counterpart is `nacos/elections.ts`. */
 export const RAFTBEAT_ELECTIONS: Elections = {

@@ -1,5 +1,5 @@
 import { EventEmitter } from 'eventemitter3';
-import { RaftError, textOf } from './errors.js';
+import { RaftError, textOf } from './errors.ts';
 
 /**
  * How eventemitter3 stores a listener. `Emitter` reads these records directly, because the public

@@ -1,5 +1,5 @@
-import type { RaftError } from './errors.js';
-import type { PeerSnapshot, PeerState } from './peer.js';
+import type { RaftError } from './errors.ts';
+import type { PeerSnapshot, PeerState } from './peer.ts';
 
 abstract class LeaderEvent {
   /** The leader that was elected or lost. */

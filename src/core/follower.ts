@@ -1,15 +1,15 @@
-import { adoptTerm, checkSingleLeader } from './admission.js';
-import { openRound } from './candidate.js';
-import { campaignAfter, campaignAfterRelease } from './election-timer.js';
-import { storeIdentity } from './joining/joining.js';
-import type { Beat, BeatReply, Draft } from './messages.js';
-import { toWireMs } from './outgoing.js';
-import { save } from './persistence.js';
-import { endPromise, makePromise, promisedForMs, promiseMs } from './promise.js';
-import type { BeatDataReply } from './registry/messages.js';
-import type { Core } from './state.js';
-import { castUnusedVote } from './term.js';
-import { applyMembers, mayLead, mayLeadInterim } from './voting-rights.js';
+import { adoptTerm, checkSingleLeader } from './admission.ts';
+import { openRound } from './candidate.ts';
+import { campaignAfter, campaignAfterRelease } from './election-timer.ts';
+import { storeIdentity } from './joining/joining.ts';
+import type { Beat, BeatReply, Draft } from './messages.ts';
+import { toWireMs } from './outgoing.ts';
+import { save } from './persistence.ts';
+import { endPromise, makePromise, promisedForMs, promiseMs } from './promise.ts';
+import type { BeatDataReply } from './registry/messages.ts';
+import type { Core } from './state.ts';
+import { castUnusedVote } from './term.ts';
+import { applyMembers, mayLead, mayLeadInterim } from './voting-rights.ts';
 
 // A follower accepts heartbeats (AppendEntries in the Raft paper), and campaigns when they stop. With each
 // heartbeat, it promises not to elect another node for a limited time.

@@ -1,5 +1,5 @@
-import type { PeerState, RaftPeer } from './peer.js';
-import type { PeerTable } from './peer-table.js';
+import type { PeerState, RaftPeer } from './peer.ts';
+import type { PeerTable } from './peer-table.ts';
 
 // After a leader change, the previous leader is still recorded as LEADER. This node therefore fetches the
 // previous leader's state, as Nacos does (D14). Other messages may overtake the reply and make it stale.

@@ -1,9 +1,9 @@
-import { RaftError, shortText } from './errors.js';
-import { checkLease } from './leader.js';
-import { holdsLease } from './leadership.js';
-import { assertOwnVoteSaved, save, saveForReply } from './persistence.js';
-import type { Registry } from './registry/registry.js';
-import type { Core } from './state.js';
+import { RaftError, shortText } from './errors.ts';
+import { checkLease } from './leader.ts';
+import { holdsLease } from './leadership.ts';
+import { assertOwnVoteSaved, save, saveForReply } from './persistence.ts';
+import type { Registry } from './registry/registry.ts';
+import type { Core } from './state.ts';
 
 // This file holds the steps that surround every input. Before an input, the node advances its clock and steps
 // down if its lease has expired. After an input, the node saves its changes before any message or event

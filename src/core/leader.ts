@@ -1,15 +1,15 @@
-import { backOff, postponeElection, scheduleCampaign } from './election-timer.js';
-import { demote } from './former-leaders.js';
-import { holdsLease } from './leadership.js';
-import { Lease } from './lease.js';
-import type { Beat, BeatReply, DatumKey, RaftRequest } from './messages.js';
-import { refusal, send, snapshot } from './outgoing.js';
-import { reportedBy } from './peer.js';
-import type { Registry } from './registry/registry.js';
-import type { MembersWrite } from './registry/writes.js';
-import { type Core, NO_LEASE } from './state.js';
-import { bestTarget } from './successors.js';
-import { applyMembers, isRemoved, replyCounts, requiredAcks } from './voting-rights.js';
+import { backOff, postponeElection, scheduleCampaign } from './election-timer.ts';
+import { demote } from './former-leaders.ts';
+import { holdsLease } from './leadership.ts';
+import { Lease } from './lease.ts';
+import type { Beat, BeatReply, DatumKey, RaftRequest } from './messages.ts';
+import { refusal, send, snapshot } from './outgoing.ts';
+import { reportedBy } from './peer.ts';
+import type { Registry } from './registry/registry.ts';
+import type { MembersWrite } from './registry/writes.ts';
+import { type Core, NO_LEASE } from './state.ts';
+import { bestTarget } from './successors.ts';
+import { applyMembers, isRemoved, replyCounts, requiredAcks } from './voting-rights.ts';
 
 // A leader sends heartbeats, extends its lease as they are acknowledged, commits data, and steps down.
 

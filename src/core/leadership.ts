@@ -1,4 +1,4 @@
-import { type Core, NO_LEASE } from './state.js';
+import { type Core, NO_LEASE } from './state.ts';
 // These functions read the leader's own lease, and shorten it when the wall clock jumps ahead.
 
 /** Moves lease time `ms` further ahead of the monotonic clock, which shortens the lease. */

@@ -1,4 +1,4 @@
-import { leaseMs, type Timing } from './timing.js';
+import { leaseMs, type Timing } from './timing.ts';
 
 /**
  * A follower's promise to the leader `holder` not to vote before the time `until` (section 3, promise).

@@ -1,5 +1,5 @@
-import { checkOption } from './errors.js';
-import { nodeIdKey } from './node-id.js';
+import { checkOption } from './errors.ts';
+import { nodeIdKey } from './node-id.ts';
 
 /** One member of the cluster. */
 export interface Member {

@@ -1,5 +1,5 @@
-import type { NacosRequest } from './nacos/messages.js';
-import type { PeerSnapshot } from './peer.js';
+import type { NacosRequest } from './nacos/messages.ts';
+import type { PeerSnapshot } from './peer.ts';
 import type {
   BeatData,
   BeatDataReply,
@@ -8,8 +8,8 @@ import type {
   MemberRequest,
   StoreIdentity,
   WritesRequest,
-} from './registry/messages.js';
-import type { Revision } from './revision.js';
+} from './registry/messages.ts';
+import type { Revision } from './revision.ts';
 
 /** A mutable form of a message, used while building it. Setting each field is much cheaper than a spread. */
 export type Draft<Message> = { -readonly [Name in keyof Message]: Message[Name] };

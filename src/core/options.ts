@@ -1,15 +1,15 @@
-import { postponeElection } from './election-timer.js';
-import { checkOption, RaftError } from './errors.js';
-import { runInput } from './input.js';
-import type { NacosDatums, NacosHost } from './nacos/datums.js';
-import { snapshot } from './outgoing.js';
-import type { StoredState } from './outputs.js';
-import type { RaftPeerSet } from './peer-set.js';
-import { save } from './persistence.js';
-import type { Registry, RegistryHost } from './registry/registry.js';
-import type { Revision } from './revision.js';
-import type { Core } from './state.js';
-import type { Timing } from './timing.js';
+import { postponeElection } from './election-timer.ts';
+import { checkOption, RaftError } from './errors.ts';
+import { runInput } from './input.ts';
+import type { NacosDatums, NacosHost } from './nacos/datums.ts';
+import { snapshot } from './outgoing.ts';
+import type { StoredState } from './outputs.ts';
+import type { RaftPeerSet } from './peer-set.ts';
+import { save } from './persistence.ts';
+import type { Registry, RegistryHost } from './registry/registry.ts';
+import type { Revision } from './revision.ts';
+import type { Core } from './state.ts';
+import type { Timing } from './timing.ts';
 
 /** Options of `RaftCore`. */
 export interface RaftCoreOptions {

@@ -1,9 +1,9 @@
-import { RaftError, type RaftErrorCode } from './errors.js';
-import type { RaftRequest } from './messages.js';
-import type { PeerSnapshot } from './peer.js';
-import type { Revision } from './revision.js';
-import type { Core } from './state.js';
-import { MAX_MS } from './timing.js';
+import { RaftError, type RaftErrorCode } from './errors.ts';
+import type { RaftRequest } from './messages.ts';
+import type { PeerSnapshot } from './peer.ts';
+import type { Revision } from './revision.ts';
+import type { Core } from './state.ts';
+import { MAX_MS } from './timing.ts';
 // These functions build and queue what a node sends to its peers.
 
 /** Returns this node's state as it appears in messages. */

@@ -1,7 +1,7 @@
-import { Emitter } from './emitter.js';
-import type { RaftError } from './errors.js';
-import type { RaftEvents } from './events.js';
-import type { Output } from './outputs.js';
+import { Emitter } from './emitter.ts';
+import type { RaftError } from './errors.ts';
+import type { RaftEvents } from './events.ts';
+import type { Output } from './outputs.ts';
 
 /** Buffers outputs and events during an input, so that callers never see a partially updated state. */
 export class OutputBuffer extends Emitter<RaftEvents> {

@@ -1,9 +1,9 @@
-import type { RaftError } from './errors.js';
-import type { RaftRequest } from './messages.js';
-import type { NacosDatum } from './nacos/messages.js';
-import type { DataChanges } from './registry/datum.js';
-import type { DatumChange } from './registry/datums.js';
-import type { ReadReply, WriteReply } from './registry/messages.js';
+import type { RaftError } from './errors.ts';
+import type { RaftRequest } from './messages.ts';
+import type { NacosDatum } from './nacos/messages.ts';
+import type { DataChanges } from './registry/datum.ts';
+import type { DatumChange } from './registry/datums.ts';
+import type { ReadReply, WriteReply } from './registry/messages.ts';
 
 /** The election state that must survive a restart to prevent split brain. */
 export interface StoredState {

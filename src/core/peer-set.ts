@@ -1,5 +1,5 @@
-import { checkOption, RaftError, unknownPeerText } from './errors.js';
-import { LeaderElectFinishedEvent, LeaderLostEvent, MakeLeaderEvent, StateChangeEvent } from './events.js';
+import { checkOption, RaftError, unknownPeerText } from './errors.ts';
+import { LeaderElectFinishedEvent, LeaderLostEvent, MakeLeaderEvent, StateChangeEvent } from './events.ts';
 import {
   demote,
   endFetch,
@@ -8,14 +8,14 @@ import {
   recount,
   setPeerState,
   startFetches,
-} from './former-leaders.js';
-import { checkIp, type Member, Membership, type Standpoint } from './membership.js';
-import { isSameNodeId } from './node-id.js';
-import { OutputBuffer } from './output-buffer.js';
-import { type PeerSnapshot, type PeerState, RaftPeer, reportedBy } from './peer.js';
-import { type Dues, PeerTable } from './peer-table.js';
-import { RULES, type Rules, type RulesName } from './rules.js';
-import { castVote, clearVote, enterTerm, raiseTerm, withNumericTerm } from './term.js';
+} from './former-leaders.ts';
+import { checkIp, type Member, Membership, type Standpoint } from './membership.ts';
+import { isSameNodeId } from './node-id.ts';
+import { OutputBuffer } from './output-buffer.ts';
+import { type PeerSnapshot, type PeerState, RaftPeer, reportedBy } from './peer.ts';
+import { type Dues, PeerTable } from './peer-table.ts';
+import { RULES, type Rules, type RulesName } from './rules.ts';
+import { castVote, clearVote, enterTerm, raiseTerm, withNumericTerm } from './term.ts';
 
 /** Options of `RaftPeerSet`. */
 export interface RaftPeerSetOptions {

@@ -1,6 +1,6 @@
-import { Membership } from './membership.js';
-import { nodeIdKey } from './node-id.js';
-import { type PeerSnapshot, RaftPeer } from './peer.js';
+import { Membership } from './membership.ts';
+import { nodeIdKey } from './node-id.ts';
+import { type PeerSnapshot, RaftPeer } from './peer.ts';
 
 /**
  * The maximum number of peers that can be admitted without being in the local member list. The limit is far

@@ -1,7 +1,7 @@
-import { assert } from './errors.js';
-import type { StoredState } from './outputs.js';
-import type { DataChanges } from './registry/datum.js';
-import type { Core } from './state.js';
+import { assert } from './errors.ts';
+import type { StoredState } from './outputs.ts';
+import type { DataChanges } from './registry/datum.ts';
+import type { Core } from './state.ts';
 // This file decides what must be on disk before a message may leave this node.
 
 /**

@@ -1,7 +1,7 @@
-import { leaseLeftMs } from './leadership.js';
-import type { Beat } from './messages.js';
-import type { Core } from './state.js';
-import type { Timing } from './timing.js';
+import { leaseLeftMs } from './leadership.ts';
+import type { Beat } from './messages.ts';
+import type { Core } from './state.ts';
+import type { Timing } from './timing.ts';
 // A follower promises its leader not to elect another node for a limited time. Every change to that
 // commitment goes through this file (section 3, promise).
 

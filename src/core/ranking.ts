@@ -1,6 +1,6 @@
-import { nodeIdKey } from './node-id.js';
-import type { RaftPeerSet } from './peer-set.js';
-import type { Timing } from './timing.js';
+import { nodeIdKey } from './node-id.ts';
+import type { RaftPeerSet } from './peer-set.ts';
+import type { Timing } from './timing.ts';
 
 export interface Ranked {
   readonly ip: string;

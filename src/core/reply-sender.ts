@@ -1,5 +1,5 @@
-import { RaftError } from './errors.js';
-import { isSameNodeId } from './node-id.js';
+import { RaftError } from './errors.ts';
+import { isSameNodeId } from './node-id.ts';
 
 /**
  * Returns the member that answered in place of `asked`, if the id that the reply names belongs to another

@@ -1,6 +1,6 @@
-import { Lease } from './lease.js';
-import type { RaftPeerSet } from './peer-set.js';
-import type { Timing } from './timing.js';
+import { Lease } from './lease.ts';
+import type { RaftPeerSet } from './peer-set.ts';
+import type { Timing } from './timing.ts';
 
 /**
  * The lease that a host gains from its coalesced heartbeats (section 3, groups). The host records each

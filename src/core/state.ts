@@ -1,14 +1,14 @@
-import type { Founding } from './joining/founding.js';
-import type { Rejoin } from './joining/rejoin.js';
-import { type LeaderPromise, Lease } from './lease.js';
-import type { Beat, DatumKey, Vote, VoteReply } from './messages.js';
-import type { StoredState } from './outputs.js';
-import type { RaftPeer } from './peer.js';
-import type { RaftPeerSet } from './peer-set.js';
-import type { ElectionTimeouts } from './ranking.js';
-import type { Registry } from './registry/registry.js';
-import type { Revision } from './revision.js';
-import { resolveTiming, type Timing } from './timing.js';
+import type { Founding } from './joining/founding.ts';
+import type { Rejoin } from './joining/rejoin.ts';
+import { type LeaderPromise, Lease } from './lease.ts';
+import type { Beat, DatumKey, Vote, VoteReply } from './messages.ts';
+import type { StoredState } from './outputs.ts';
+import type { RaftPeer } from './peer.ts';
+import type { RaftPeerSet } from './peer-set.ts';
+import type { ElectionTimeouts } from './ranking.ts';
+import type { Registry } from './registry/registry.ts';
+import type { Revision } from './revision.ts';
+import { resolveTiming, type Timing } from './timing.ts';
 
 // The state that a node keeps between inputs, grouped as in Figure 2 of the Raft paper. It consists of plain
 // objects, so that the model checker can load any state and apply one input.

@@ -1,8 +1,8 @@
-import { localPeerReply, resetTimers } from './follower.js';
-import { advance } from './input.js';
-import type { Beat, BeatReply } from './messages.js';
-import { makePromise } from './promise.js';
-import type { Core } from './state.js';
+import { localPeerReply, resetTimers } from './follower.ts';
+import { advance } from './input.ts';
+import type { Beat, BeatReply } from './messages.ts';
+import { makePromise } from './promise.ts';
+import type { Core } from './state.ts';
 
 // This file is a fast path for `RaftCore.receivedBeat`, and adds no rules. Almost every heartbeat is routine,
 // and a host receives one for each active group. `npm run bench -- hot` measures this path.

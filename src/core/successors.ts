@@ -1,4 +1,4 @@
-import type { Core } from './state.js';
+import type { Core } from './state.ts';
 
 // The rule by which every handover chooses its successor (section 3, choosing the successor). Priority alone is
 // not enough: a transfer to a node that has stopped, or that lacks a batch, leaves the cluster without a leader

@@ -1,4 +1,4 @@
-import type { RaftPeer } from './peer.js';
+import type { RaftPeer } from './peer.ts';
 // Every change to a core's term or vote goes through this file. `persistence.ts` saves them, and asserts that
 // the term never decreases and that a vote never changes within its term.
 

@@ -1,4 +1,4 @@
-import { checkOption } from './errors.js';
+import { checkOption } from './errors.ts';
 
 /** The protocol's timing parameters (section 3, times). */
 export interface Timing {

@@ -1,14 +1,14 @@
-import { adoptTerm } from './admission.js';
-import { postponeElection } from './election-timer.js';
-import { foundingDelayMs, storeIdentity } from './joining/joining.js';
-import type { Draft, Vote, VoteReply } from './messages.js';
-import { lastRevision, snapshot } from './outgoing.js';
-import type { PeerSnapshot } from './peer.js';
-import { promisedForMs } from './promise.js';
-import { compareRevisions, NO_REVISION } from './revision.js';
-import type { Core } from './state.js';
-import { castVote } from './term.js';
-import { mayLead, mayVote } from './voting-rights.js';
+import { adoptTerm } from './admission.ts';
+import { postponeElection } from './election-timer.ts';
+import { foundingDelayMs, storeIdentity } from './joining/joining.ts';
+import type { Draft, Vote, VoteReply } from './messages.ts';
+import { lastRevision, snapshot } from './outgoing.ts';
+import type { PeerSnapshot } from './peer.ts';
+import { promisedForMs } from './promise.ts';
+import { compareRevisions, NO_REVISION } from './revision.ts';
+import type { Core } from './state.ts';
+import { castVote } from './term.ts';
+import { mayLead, mayVote } from './voting-rights.ts';
 
 // Handles vote requests. `input.ts` saves a vote before its reply is sent.
 

@@ -1,9 +1,9 @@
-import { joinPhase, onMembersChanged } from './joining/joining.js';
-import type { Vote } from './messages.js';
-import type { StoredMember } from './registry/members.js';
-import type { StoreIdentity } from './registry/messages.js';
-import { compareRevisions, NO_REVISION, type Revision } from './revision.js';
-import type { Core } from './state.js';
+import { joinPhase, onMembersChanged } from './joining/joining.ts';
+import type { Vote } from './messages.ts';
+import type { StoredMember } from './registry/members.ts';
+import type { StoreIdentity } from './registry/messages.ts';
+import { compareRevisions, NO_REVISION, type Revision } from './revision.ts';
+import type { Core } from './state.ts';
 
 // This file decides which nodes may vote and campaign, including during an uncommitted membership change.
 

@@ -1,6 +1,6 @@
-import type { RaftNode } from '../node/node.js';
-import type { PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
-import type { Discovery } from './discovery.js';
+import type { RaftNode } from '../node/node.ts';
+import type { PeerMetrics, RaftMetrics } from '../wire/metrics-reply.ts';
+import type { Discovery } from './discovery.ts';
 
 /** How long a restart may take before the voter is assumed to be gone. */
 const LONGEST_RESTART_MS = 300_000;

@@ -1,16 +1,16 @@
 import type { EventEmitter } from 'eventemitter3';
-import { Emitter } from '../core/emitter.js';
-import { checkOption, RaftError } from '../core/errors.js';
-import { findMember } from '../core/node-id.js';
-import { systemClock } from '../runtime/clock.js';
-import type { RaftWarning } from '../runtime/health/warnings.js';
-import type { WaitOptions } from '../runtime/jobs/job-runner.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { reasonOf } from '../runtime/reason.js';
-import { StderrFallback } from '../runtime/reporting/stderr-fallback.js';
-import { Waiters } from '../runtime/waiters.js';
-import { createDebug } from '../workarounds/esbuild/debug.js';
-import { checkFound, type Find, type FoundPeer } from './find.js';
+import { Emitter } from '../core/emitter.ts';
+import { checkOption, RaftError } from '../core/errors.ts';
+import { findMember } from '../core/node-id.ts';
+import { systemClock } from '../runtime/clock.ts';
+import type { RaftWarning } from '../runtime/health/warnings.ts';
+import type { WaitOptions } from '../runtime/jobs/job-runner.ts';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.ts';
+import { reasonOf } from '../runtime/reason.ts';
+import { StderrFallback } from '../runtime/reporting/stderr-fallback.ts';
+import { Waiters } from '../runtime/waiters.ts';
+import { createDebug } from '../workarounds/esbuild/debug.ts';
+import { checkFound, type Find, type FoundPeer } from './find.ts';
 
 const debug = createDebug('raftbeat:discovery');
 /** The delay between a change notification and the lookup, which gives the change time to complete. */

@@ -3,10 +3,10 @@ import { Resolver } from 'node:dns/promises';
 import { type FSWatcher, watch } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { checkOption, RaftError } from '../core/errors.js';
-import { checkIp, checkMember } from '../core/membership.js';
-import { checkUnknownOptions, warnOfUnknownFields } from '../runtime/options/unknown-options.js';
-import { DnsSearch, isNoRecords } from './dns-search.js';
+import { checkOption, RaftError } from '../core/errors.ts';
+import { checkIp, checkMember } from '../core/membership.ts';
+import { checkUnknownOptions, warnOfUnknownFields } from '../runtime/options/unknown-options.ts';
+import { DnsSearch, isNoRecords } from './dns-search.ts';
 
 /** A peer returned by a lookup. */
 export interface FoundPeer {

@@ -1,14 +1,14 @@
-import { checkOption, RaftError } from '../core/errors.js';
-import type { MembersRequest } from '../core/messages.js';
-import { findMember } from '../core/node-id.js';
-import type { RaftNode } from '../node/node.js';
-import type { LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { reasonOf } from '../runtime/reason.js';
-import { Waiters } from '../runtime/waiters.js';
-import { createDebug } from '../workarounds/esbuild/debug.js';
-import { DeadVoterWatch } from './dead-voters.js';
-import { type Discovery, STALLED_AFTER_MS } from './discovery.js';
+import { checkOption, RaftError } from '../core/errors.ts';
+import type { MembersRequest } from '../core/messages.ts';
+import { findMember } from '../core/node-id.ts';
+import type { RaftNode } from '../node/node.ts';
+import type { LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.ts';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.ts';
+import { reasonOf } from '../runtime/reason.ts';
+import { Waiters } from '../runtime/waiters.ts';
+import { createDebug } from '../workarounds/esbuild/debug.ts';
+import { DeadVoterWatch } from './dead-voters.ts';
+import { type Discovery, STALLED_AFTER_MS } from './discovery.ts';
 
 const debug = createDebug('raftbeat:discovery');
 

@@ -1,8 +1,8 @@
 /** @module raftbeat/discovery */
 
-export type { DiscoveryEvents, DiscoveryOptions } from './discovery.js';
-export { Discovery } from './discovery.js';
-export type { DnsOptions, DnsResolver, Find, FoundPeer } from './find.js';
-export { byAddress, byFile, bySrv } from './find.js';
-export type { FollowOptions } from './follow.js';
-export { follow } from './follow.js';
+export type { DiscoveryEvents, DiscoveryOptions } from './discovery.ts';
+export { Discovery } from './discovery.ts';
+export type { DnsOptions, DnsResolver, Find, FoundPeer } from './find.ts';
+export { byAddress, byFile, bySrv } from './find.ts';
+export type { FollowOptions } from './follow.ts';
+export { follow } from './follow.ts';

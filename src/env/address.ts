@@ -1,11 +1,11 @@
 // Works out which member this process is, and where it listens.
 import { isIP, isIPv6 } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
-import { checkOption, RaftError } from '../core/errors.js';
-import type { Member } from '../core/membership.js';
-import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
-import { type Endpoint, isLoopback, parseEndpoint } from '../transports/shared/endpoint.js';
-import type { Environment } from './parse.js';
+import { checkOption, RaftError } from '../core/errors.ts';
+import type { Member } from '../core/membership.ts';
+import { isSameNodeId, nodeIdKey } from '../core/node-id.ts';
+import { type Endpoint, isLoopback, parseEndpoint } from '../transports/shared/endpoint.ts';
+import type { Environment } from './parse.ts';
 
 /** Turns `http://host:port/` into `host:port`. */
 export function withoutScheme(address: string): string {

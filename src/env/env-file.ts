@@ -1,6 +1,6 @@
 // Rejects the variables that `node --env-file` has misread. A node would otherwise run without its member
 // list, its secret or its store.
-import { RaftError } from '../core/errors.js';
+import { RaftError } from '../core/errors.ts';
 
 /** Environment variables by name, as in `process.env`. */
 export type Environment = Readonly<Record<string, string | undefined>>;

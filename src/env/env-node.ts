@@ -1,12 +1,12 @@
-import { RaftError } from '../core/errors.js';
-import { RaftNode } from '../node/node.js';
-import { type Clock, systemClock } from '../runtime/clock.js';
-import { notRunning } from '../runtime/errors.js';
-import type { RaftWarning } from '../runtime/health/warnings.js';
-import { rejectUnknownStopOptions, type StopOptions } from '../runtime/options/stop-options.js';
-import type { Settings } from './settings.js';
-import { StopNotice } from './stop-notice.js';
-import type { Wait } from './wait.js';
+import { RaftError } from '../core/errors.ts';
+import { RaftNode } from '../node/node.ts';
+import { type Clock, systemClock } from '../runtime/clock.ts';
+import { notRunning } from '../runtime/errors.ts';
+import type { RaftWarning } from '../runtime/health/warnings.ts';
+import { rejectUnknownStopOptions, type StopOptions } from '../runtime/options/stop-options.ts';
+import type { Settings } from './settings.ts';
+import { StopNotice } from './stop-notice.ts';
+import type { Wait } from './wait.ts';
 
 const POLL_MS = 100;
 

@@ -1,18 +1,18 @@
 /** @module raftbeat/env */
 
-import { RaftError } from '../core/errors.js';
-import type { RaftNode } from '../node/node.js';
-import { SECRET_WARNINGS } from '../transports/broker/secret-warnings.js';
-import { checkEnvFile } from './env-file.js';
-import { EnvNode } from './env-node.js';
-import { checkEnvOptions, type EnvOptions } from './options.js';
-import { readSecrets } from './parse.js';
-import { readSettings } from './settings.js';
-import { secretVariableWarnings } from './transport.js';
-import { ignoredVariables } from './variables.js';
-import { chooseWait } from './wait.js';
+import { RaftError } from '../core/errors.ts';
+import type { RaftNode } from '../node/node.ts';
+import { SECRET_WARNINGS } from '../transports/broker/secret-warnings.ts';
+import { checkEnvFile } from './env-file.ts';
+import { EnvNode } from './env-node.ts';
+import { checkEnvOptions, type EnvOptions } from './options.ts';
+import { readSecrets } from './parse.ts';
+import { readSettings } from './settings.ts';
+import { secretVariableWarnings } from './transport.ts';
+import { ignoredVariables } from './variables.ts';
+import { chooseWait } from './wait.ts';
 
-export type { EnvOptions } from './options.js';
+export type { EnvOptions } from './options.ts';
 
 /**
  * Creates a node from environment variables. It uses HTTP, a file store, `preset: 'service'` and

@@ -2,8 +2,8 @@
 // be intended, and is used as written: a corrected secret could differ from that of the peers, and a corrected
 // path would leave the store behind.
 import { resolve, sep } from 'node:path';
-import type { RaftWarning } from '../runtime/health/warnings.js';
-import { secretMistake } from '../runtime/options/secret-mistakes.js';
+import type { RaftWarning } from '../runtime/health/warnings.ts';
+import { secretMistake } from '../runtime/options/secret-mistakes.ts';
 
 const PATH_MISTAKES: readonly (readonly [pattern: RegExp, cause: string])[] = [
   [/\s#/, 'a trailing comment'],

@@ -1,6 +1,6 @@
-import { checkOption, RaftError } from '../core/errors.js';
-import type { RaftNodeOptions } from '../node/options.js';
-import type { HttpTransportOptions } from '../transports/http/options.js';
+import { checkOption, RaftError } from '../core/errors.ts';
+import type { RaftNodeOptions } from '../node/options.ts';
+import type { HttpTransportOptions } from '../transports/http/options.ts';
 
 /** Options for `fromEnv`. They override the environment. */
 export interface EnvOptions extends Partial<RaftNodeOptions> {

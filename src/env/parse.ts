@@ -1,10 +1,10 @@
 // Parses settings from environment variables. `fromEnv` and the command line share these functions.
 import { readFileSync } from 'node:fs';
-import { checkOption, RaftError } from '../core/errors.js';
-import { checkMember, type Member } from '../core/membership.js';
-import { MAX_MS } from '../core/timing.js';
-import { secretMistake } from '../runtime/options/secret-mistakes.js';
-import type { Environment } from './env-file.js';
+import { checkOption, RaftError } from '../core/errors.ts';
+import { checkMember, type Member } from '../core/membership.ts';
+import { MAX_MS } from '../core/timing.ts';
+import { secretMistake } from '../runtime/options/secret-mistakes.ts';
+import type { Environment } from './env-file.ts';
 
 export type { Environment };
 

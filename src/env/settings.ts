@@ -1,18 +1,18 @@
 // Turns environment variables into the options of a node.
 
-import { RaftError } from '../core/errors.js';
-import { type Member, Membership } from '../core/membership.js';
-import { nodeIdKey } from '../core/node-id.js';
-import type { RaftNodeOptions } from '../node/options.js';
-import { isDevelopment, refuseOutsideDevelopment } from '../runtime/development.js';
-import type { RaftWarning } from '../runtime/health/warnings.js';
-import { findOwnAddress, memberWithoutScheme, withoutScheme } from './address.js';
-import { dataDirectoryProblems, EnvStore, readDataDirectory } from './env-store.js';
-import { dataDirectoryWarnings } from './mistakes.js';
-import type { EnvOptions } from './options.js';
-import { type Environment, idOf, parseDuration, parseMembers } from './parse.js';
-import { newTransport, ownTransportWarnings, secretProblems } from './transport.js';
-import { readVariable } from './variables.js';
+import { RaftError } from '../core/errors.ts';
+import { type Member, Membership } from '../core/membership.ts';
+import { nodeIdKey } from '../core/node-id.ts';
+import type { RaftNodeOptions } from '../node/options.ts';
+import { isDevelopment, refuseOutsideDevelopment } from '../runtime/development.ts';
+import type { RaftWarning } from '../runtime/health/warnings.ts';
+import { findOwnAddress, memberWithoutScheme, withoutScheme } from './address.ts';
+import { dataDirectoryProblems, EnvStore, readDataDirectory } from './env-store.ts';
+import { dataDirectoryWarnings } from './mistakes.ts';
+import type { EnvOptions } from './options.ts';
+import { type Environment, idOf, parseDuration, parseMembers } from './parse.ts';
+import { newTransport, ownTransportWarnings, secretProblems } from './transport.ts';
+import { readVariable } from './variables.ts';
 
 type Members = readonly (string | Member)[];
 

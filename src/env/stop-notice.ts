@@ -1,6 +1,6 @@
 import { access, rm, writeFile } from 'node:fs/promises';
-import type { RaftStore } from '../runtime/store/store.js';
-import { FILE_MODE } from '../stores/permissions.js';
+import type { RaftStore } from '../runtime/store/store.ts';
+import { FILE_MODE } from '../stores/permissions.ts';
 
 /**
  * An empty file beside the store, which says that the store's holder is only finishing a scheduled run. It lets a

@@ -1,21 +1,21 @@
 // Creates the HTTP transport from the environment and the `http` option.
 
-import { RaftError } from '../core/errors.js';
-import { BUS_LINK } from '../runtime/health/bus-link.js';
-import type { RaftWarning } from '../runtime/health/warnings.js';
-import { placeholderProblems, refusePlaceholders } from '../runtime/options/secret-mistakes.js';
-import type { Transport } from '../runtime/transport.js';
-import { admitsAnyone, isUnauthenticated } from '../transports/http/exposure.js';
-import { HttpTransport } from '../transports/http/http.js';
-import { checkBind } from '../transports/http/mistakes.js';
-import type { HttpTransportOptions } from '../transports/http/options.js';
-import { type Endpoint, isLoopback } from '../transports/shared/endpoint.js';
-import { GOOD_SECRET, withOptOut } from '../transports/shared/secret.js';
-import { parseBind, resolveBind, toEndpoint } from './address.js';
-import { secretWarnings } from './mistakes.js';
-import type { EnvOptions } from './options.js';
-import { type Environment, readSecrets, secretVariables } from './parse.js';
-import { ignored, readVariable } from './variables.js';
+import { RaftError } from '../core/errors.ts';
+import { BUS_LINK } from '../runtime/health/bus-link.ts';
+import type { RaftWarning } from '../runtime/health/warnings.ts';
+import { placeholderProblems, refusePlaceholders } from '../runtime/options/secret-mistakes.ts';
+import type { Transport } from '../runtime/transport.ts';
+import { admitsAnyone, isUnauthenticated } from '../transports/http/exposure.ts';
+import { HttpTransport } from '../transports/http/http.ts';
+import { checkBind } from '../transports/http/mistakes.ts';
+import type { HttpTransportOptions } from '../transports/http/options.ts';
+import { type Endpoint, isLoopback } from '../transports/shared/endpoint.ts';
+import { GOOD_SECRET, withOptOut } from '../transports/shared/secret.ts';
+import { parseBind, resolveBind, toEndpoint } from './address.ts';
+import { secretWarnings } from './mistakes.ts';
+import type { EnvOptions } from './options.ts';
+import { type Environment, readSecrets, secretVariables } from './parse.ts';
+import { ignored, readVariable } from './variables.ts';
 
 const GIVE_SECRET = `Give every node ${GOOD_SECRET}`;
 

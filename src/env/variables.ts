@@ -1,6 +1,6 @@
-import type { RaftWarning } from '../runtime/health/warnings.js';
-import { isMisspelling } from '../runtime/options/unknown-options.js';
-import { type Environment, unquote } from './parse.js';
+import type { RaftWarning } from '../runtime/health/warnings.ts';
+import { isMisspelling } from '../runtime/options/unknown-options.ts';
+import { type Environment, unquote } from './parse.ts';
 
 const PREFIX = 'RAFTBEAT_';
 const NAMES = [

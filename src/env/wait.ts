@@ -1,7 +1,7 @@
 // Decides whether `start()` waits for another process to release the store or the port.
-import { DEFAULT_HANDOVER_MS } from '../runtime/options/options.js';
-import type { Environment } from './parse.js';
-import type { Settings } from './settings.js';
+import { DEFAULT_HANDOVER_MS } from '../runtime/options/options.ts';
+import type { Environment } from './parse.ts';
+import type { Settings } from './settings.ts';
 
 /** `pm2 reload` starts the new worker first, and stops the old worker after pm2's `listen_timeout` has passed. */
 const PM2_RELOAD_MS = 60_000;

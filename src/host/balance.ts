@@ -1,10 +1,10 @@
-import type { Member } from '../core/membership.js';
-import { createDebug } from '../workarounds/esbuild/debug.js';
-import type { GroupDriver, RunningHost } from './group-driver.js';
-import type { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.js';
-import type { RemoteFollower } from './heartbeats/remote-follower.js';
-import type { RemoteLeader } from './heartbeats/remote-leader.js';
-import { Suspicion } from './suspicion.js';
+import type { Member } from '../core/membership.ts';
+import { createDebug } from '../workarounds/esbuild/debug.ts';
+import type { GroupDriver, RunningHost } from './group-driver.ts';
+import type { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.ts';
+import type { RemoteFollower } from './heartbeats/remote-follower.ts';
+import type { RemoteLeader } from './heartbeats/remote-leader.ts';
+import { Suspicion } from './suspicion.ts';
 
 const debug = createDebug('raftbeat:host');
 

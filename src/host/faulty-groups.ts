@@ -1,9 +1,9 @@
-import { countFitting, wireLength } from '../core/message-size.js';
-import { MAX_FAULTY_GROUPS } from '../wire/groups.js';
-import { messageCapacity } from '../wire/limits.js';
-import type { JobFault } from '../wire/metrics-reply.js';
-import type { BeatsReply } from '../wire/replies.js';
-import type { HostedGroup } from './hosted-group.js';
+import { countFitting, wireLength } from '../core/message-size.ts';
+import { MAX_FAULTY_GROUPS } from '../wire/groups.ts';
+import { messageCapacity } from '../wire/limits.ts';
+import type { JobFault } from '../wire/metrics-reply.ts';
+import type { BeatsReply } from '../wire/replies.ts';
+import type { HostedGroup } from './hosted-group.ts';
 
 /**
  * The groups of a host in which a job or schedule has a problem, such as a failure or a hang. They are kept

@@ -1,18 +1,18 @@
-import type { RaftCore } from '../core/core.js';
-import type { RaftError } from '../core/errors.js';
-import type { MakeLeaderEvent, RaftEvents } from '../core/events.js';
-import type { Output, SaveOutput } from '../core/outputs.js';
-import { RaftPeerSet } from '../core/peer-set.js';
-import type { SharedLease } from '../core/shared-lease.js';
-import { allowedSuccessors } from '../core/successors.js';
-import { type DurableOutput, Mailbox } from '../runtime/driving/mailbox.js';
-import type { RpcClient } from '../runtime/driving/rpc-client.js';
-import { notRunning } from '../runtime/errors.js';
-import type { MessageChecker } from '../runtime/health/message-checker.js';
-import type { DeadlineHeap, HeapItem } from './deadline-heap.js';
-import type { RemoteLeader } from './heartbeats/remote-leader.js';
-import type { ResolvedHostOptions } from './host-options.js';
-import type { SaveBatcher } from './save-batcher.js';
+import type { RaftCore } from '../core/core.ts';
+import type { RaftError } from '../core/errors.ts';
+import type { MakeLeaderEvent, RaftEvents } from '../core/events.ts';
+import type { Output, SaveOutput } from '../core/outputs.ts';
+import { RaftPeerSet } from '../core/peer-set.ts';
+import type { SharedLease } from '../core/shared-lease.ts';
+import { allowedSuccessors } from '../core/successors.ts';
+import { type DurableOutput, Mailbox } from '../runtime/driving/mailbox.ts';
+import type { RpcClient } from '../runtime/driving/rpc-client.ts';
+import { notRunning } from '../runtime/errors.ts';
+import type { MessageChecker } from '../runtime/health/message-checker.ts';
+import type { DeadlineHeap, HeapItem } from './deadline-heap.ts';
+import type { RemoteLeader } from './heartbeats/remote-leader.ts';
+import type { ResolvedHostOptions } from './host-options.ts';
+import type { SaveBatcher } from './save-batcher.ts';
 
 /**
  * A group's peer set. It passes events directly to the group driver, so that thousands of groups need no

@@ -1,5 +1,5 @@
-import type { RaftError } from '../core/errors.js';
-import type { StoredState } from '../core/outputs.js';
+import type { RaftError } from '../core/errors.ts';
+import type { StoredState } from '../core/outputs.ts';
 
 /** Persists the term, vote and `promisedMs` of each group on one host. Hosts must never share a store. */
 export interface GroupStore {

@@ -1,17 +1,17 @@
 import type { EventEmitter } from 'eventemitter3';
-import { Emitter } from '../core/emitter.js';
-import type { RaftEvents } from '../core/events.js';
-import type { PeerSnapshot, PeerState } from '../core/peer.js';
-import type { Elector } from '../runtime/elector.js';
-import type { JobOptions, JobRunner, LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
-import type { Scheduling } from '../runtime/jobs/schedule-host.js';
-import type { LeaderView } from '../runtime/leader-view.js';
-import { createOperations, type Operations } from '../runtime/operations/operations.js';
-import type { InstanceView } from '../runtime/operations/report.js';
-import { signalOf } from '../runtime/options/wait-options.js';
-import type { RejectionThrottle } from '../runtime/rejection-throttle.js';
-import type { MembersReport } from '../wire/schedules.js';
-import type { GroupDriver } from './group-driver.js';
+import { Emitter } from '../core/emitter.ts';
+import type { RaftEvents } from '../core/events.ts';
+import type { PeerSnapshot, PeerState } from '../core/peer.ts';
+import type { Elector } from '../runtime/elector.ts';
+import type { JobOptions, JobRunner, LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.ts';
+import type { Scheduling } from '../runtime/jobs/schedule-host.ts';
+import type { LeaderView } from '../runtime/leader-view.ts';
+import { createOperations, type Operations } from '../runtime/operations/operations.ts';
+import type { InstanceView } from '../runtime/operations/report.ts';
+import { signalOf } from '../runtime/options/wait-options.ts';
+import type { RejectionThrottle } from '../runtime/rejection-throttle.ts';
+import type { MembersReport } from '../wire/schedules.ts';
+import type { GroupDriver } from './group-driver.ts';
 
 /** The object behind a `RaftGroup`; see `HostedGroup`. */
 export interface GroupBackend {

@@ -1,6 +1,6 @@
-import { checkOption } from '../core/errors.js';
-import { Membership } from '../core/membership.js';
-import { resolveTiming } from '../core/timing.js';
+import { checkOption } from '../core/errors.ts';
+import { Membership } from '../core/membership.ts';
+import { resolveTiming } from '../core/timing.ts';
 import {
   checkMethods,
   checkOptionNames,
@@ -8,8 +8,8 @@ import {
   type RuntimeOptions,
   refuseUnsafeDefaults,
   resolveRuntimeOptions,
-} from '../runtime/options/options.js';
-import { type GroupStore, MemoryGroupStore } from './group-store.js';
+} from '../runtime/options/options.ts';
+import { type GroupStore, MemoryGroupStore } from './group-store.ts';
 
 /** Options of a `RaftHost`. `ip` and `members` identify the hosts and apply to every group. */
 export interface RaftHostOptions extends RuntimeOptions {

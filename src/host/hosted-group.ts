@@ -1,23 +1,23 @@
-import type { RaftError } from '../core/errors.js';
-import type { RaftEvents } from '../core/events.js';
-import { CoreElection } from '../runtime/core-election.js';
-import { notRunning } from '../runtime/errors.js';
-import { describeHandover } from '../runtime/health/waits.js';
-import { listJobs } from '../runtime/jobs/job-list.js';
-import { type JobOwner, JobRunner, type JobRunnerOptions } from '../runtime/jobs/job-runner.js';
-import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
-import { LeaderView, type ViewOwner } from '../runtime/leader-view.js';
-import type { MemberSurvey } from '../runtime/operations/member-survey.js';
-import type { InstanceView } from '../runtime/operations/report.js';
-import { detached } from '../runtime/process/async-context.js';
-import type { RejectionThrottle } from '../runtime/rejection-throttle.js';
-import type { SuccessorChoice } from '../runtime/successor-choice.js';
-import type { Waiters } from '../runtime/waiters.js';
-import type { JobFault, JobStatus } from '../wire/metrics-reply.js';
-import { handoverHeadline } from '../wire/phrases.js';
-import type { MembersReport } from '../wire/schedules.js';
-import { type GroupBackend, RaftGroup } from './group.js';
-import type { GroupCallbacks, GroupDriver } from './group-driver.js';
+import type { RaftError } from '../core/errors.ts';
+import type { RaftEvents } from '../core/events.ts';
+import { CoreElection } from '../runtime/core-election.ts';
+import { notRunning } from '../runtime/errors.ts';
+import { describeHandover } from '../runtime/health/waits.ts';
+import { listJobs } from '../runtime/jobs/job-list.ts';
+import { type JobOwner, JobRunner, type JobRunnerOptions } from '../runtime/jobs/job-runner.ts';
+import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.ts';
+import { LeaderView, type ViewOwner } from '../runtime/leader-view.ts';
+import type { MemberSurvey } from '../runtime/operations/member-survey.ts';
+import type { InstanceView } from '../runtime/operations/report.ts';
+import { detached } from '../runtime/process/async-context.ts';
+import type { RejectionThrottle } from '../runtime/rejection-throttle.ts';
+import type { SuccessorChoice } from '../runtime/successor-choice.ts';
+import type { Waiters } from '../runtime/waiters.ts';
+import type { JobFault, JobStatus } from '../wire/metrics-reply.ts';
+import { handoverHeadline } from '../wire/phrases.ts';
+import type { MembersReport } from '../wire/schedules.ts';
+import { type GroupBackend, RaftGroup } from './group.ts';
+import type { GroupCallbacks, GroupDriver } from './group-driver.ts';
 
 /** What a group needs from its `RaftHost`. */
 export interface GroupHost {

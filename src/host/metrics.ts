@@ -1,20 +1,20 @@
-import type { AwaitedVoter } from '../core/joining/founding.js';
-import type { Member } from '../core/membership.js';
-import { countFitting, wireLength } from '../core/message-size.js';
-import type { ClusterView } from '../runtime/health/cluster-view.js';
-import { stoppedHealth } from '../runtime/health/health.js';
-import type { NoVoteReason } from '../runtime/health/member-status.js';
-import type { HealthMonitor } from '../runtime/health/monitor.js';
-import { describeHandover } from '../runtime/health/waits.js';
-import type { Counters } from '../runtime/reporting/counters.js';
-import { type GroupReport, MAX_LEADERLESS, MAX_UNOPENED } from '../wire/group-report.js';
-import { messageCapacity } from '../wire/limits.js';
-import type { Health, HostMetrics, JobFault, LinkMetrics } from '../wire/metrics-reply.js';
-import { handoverHeadline } from '../wire/phrases.js';
-import type { HostStateReply } from '../wire/replies.js';
-import type { RunningHost } from './group-driver.js';
-import type { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.js';
-import type { ResolvedHostOptions } from './host-options.js';
+import type { AwaitedVoter } from '../core/joining/founding.ts';
+import type { Member } from '../core/membership.ts';
+import { countFitting, wireLength } from '../core/message-size.ts';
+import type { ClusterView } from '../runtime/health/cluster-view.ts';
+import { stoppedHealth } from '../runtime/health/health.ts';
+import type { NoVoteReason } from '../runtime/health/member-status.ts';
+import type { HealthMonitor } from '../runtime/health/monitor.ts';
+import { describeHandover } from '../runtime/health/waits.ts';
+import type { Counters } from '../runtime/reporting/counters.ts';
+import { type GroupReport, MAX_LEADERLESS, MAX_UNOPENED } from '../wire/group-report.ts';
+import { messageCapacity } from '../wire/limits.ts';
+import type { Health, HostMetrics, JobFault, LinkMetrics } from '../wire/metrics-reply.ts';
+import { handoverHeadline } from '../wire/phrases.ts';
+import type { HostStateReply } from '../wire/replies.ts';
+import type { RunningHost } from './group-driver.ts';
+import type { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.ts';
+import type { ResolvedHostOptions } from './host-options.ts';
 
 const MAX_NAMED_GROUPS = 3;
 /** The room for the fields around a group's name in a report, in three-byte characters. */

@@ -1,12 +1,12 @@
-import { RaftError } from '../core/errors.js';
-import { countFitting, wireLength } from '../core/message-size.js';
-import type { GroupRequest } from '../core/messages.js';
-import { leaseMs } from '../core/timing.js';
-import { inputOf } from '../runtime/driving/dispatcher.js';
-import type { Input } from '../runtime/driving/mailbox.js';
-import { decodeGroupReplies } from '../wire/groups.js';
-import { messageCapacity } from '../wire/limits.js';
-import type { GroupDriver, RunningHost } from './group-driver.js';
+import { RaftError } from '../core/errors.ts';
+import { countFitting, wireLength } from '../core/message-size.ts';
+import type { GroupRequest } from '../core/messages.ts';
+import { leaseMs } from '../core/timing.ts';
+import { inputOf } from '../runtime/driving/dispatcher.ts';
+import type { Input } from '../runtime/driving/mailbox.ts';
+import { decodeGroupReplies } from '../wire/groups.ts';
+import { messageCapacity } from '../wire/limits.ts';
+import type { GroupDriver, RunningHost } from './group-driver.ts';
 
 interface QueuedRequest {
   readonly groupDriver: GroupDriver;

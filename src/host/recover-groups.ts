@@ -1,7 +1,7 @@
-import type { StoredState } from '../core/outputs.js';
-import { emptyStore, recover } from '../runtime/store/recovery.js';
-import { forgetVoters } from '../runtime/store/stored-voters.js';
-import type { GroupStore } from './group-store.js';
+import type { StoredState } from '../core/outputs.ts';
+import { emptyStore, recover } from '../runtime/store/recovery.ts';
+import { forgetVoters } from '../runtime/store/stored-voters.ts';
+import type { GroupStore } from './group-store.ts';
 
 /**
  * Does what `recoverCluster` does, for all groups of a `RaftHost`. The groups continue from the store of the

@@ -1,7 +1,7 @@
-import type { RaftError } from '../core/errors.js';
-import type { StoredState } from '../core/outputs.js';
-import { stored } from '../runtime/errors.js';
-import type { GroupStore } from './group-store.js';
+import type { RaftError } from '../core/errors.ts';
+import type { StoredState } from '../core/outputs.ts';
+import { stored } from '../runtime/errors.ts';
+import type { GroupStore } from './group-store.ts';
 
 interface SaveBatch {
   readonly states: Map<string, StoredState>;

@@ -1,16 +1,16 @@
 /** @module raftbeat/jobs */
 
-import { RaftError } from '../core/errors.js';
-import type { ReplicaOptions } from '../replicas/options.js';
-import type { SharedRecord } from '../replicas/record.js';
-import { Replica } from '../replicas/replica.js';
-import { SCHEDULES_RECORD } from '../replicas/schedules-record.js';
-import { resolveSchedule } from '../schedule/options.js';
-import { startSchedule } from '../schedule/start.js';
-import type { ScheduleContext, ScheduleOptions } from '../schedule/types.js';
-import { warnOfSecondStart } from './second-start.js';
+import { RaftError } from '../core/errors.ts';
+import type { ReplicaOptions } from '../replicas/options.ts';
+import type { SharedRecord } from '../replicas/record.ts';
+import { Replica } from '../replicas/replica.ts';
+import { SCHEDULES_RECORD } from '../replicas/schedules-record.ts';
+import { resolveSchedule } from '../schedule/options.ts';
+import { startSchedule } from '../schedule/start.ts';
+import type { ScheduleContext, ScheduleOptions } from '../schedule/types.ts';
+import { warnOfSecondStart } from './second-start.ts';
 
-export type { ScheduleContext, ScheduleOptions } from '../schedule/types.js';
+export type { ScheduleContext, ScheduleOptions } from '../schedule/types.ts';
 
 /** The result of {@link startJobs}: a started `Replica` with one more method. */
 export interface Jobs extends Replica {

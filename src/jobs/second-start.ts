@@ -1,8 +1,8 @@
 // Detects two `startJobs` calls of one process in the same election. A development server that evaluates the
 // program again causes this, and the old version of each job would keep running without any sign.
-import { memoryKindOf } from '../replicas/memory/shared.js';
-import type { ReplicaOptions } from '../replicas/options.js';
-import type { Replica } from '../replicas/replica.js';
+import { memoryKindOf } from '../replicas/memory/shared.ts';
+import type { ReplicaOptions } from '../replicas/options.ts';
+import type { Replica } from '../replicas/replica.ts';
 
 const LEADERS = Symbol.for('raftbeat: unlabeled leaders');
 

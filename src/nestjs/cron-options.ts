@@ -1,13 +1,13 @@
 // Translates the arguments of `@LeaderCron` and `@LeaderInterval` into the options of `schedule`.
-import { RaftError, shortText } from '../core/errors.js';
-import { Calendar } from '../schedule/calendar/calendar.js';
-import { formatInterval, isInterval } from '../schedule/calendar/interval.js';
-import { refuseOtherDialects } from '../schedule/calendar/misreads.js';
-import { checkScheduleOptions, SETTING_NAMES } from '../schedule/option-rules.js';
-import { resolveSchedule } from '../schedule/options.js';
-import type { ScheduleOptions } from '../schedule/types.js';
-import type { JobMethod } from './discovery.js';
-import { type CronDefaults, checkKeys, withoutUndefined } from './options.js';
+import { RaftError, shortText } from '../core/errors.ts';
+import { Calendar } from '../schedule/calendar/calendar.ts';
+import { formatInterval, isInterval } from '../schedule/calendar/interval.ts';
+import { refuseOtherDialects } from '../schedule/calendar/misreads.ts';
+import { checkScheduleOptions, SETTING_NAMES } from '../schedule/option-rules.ts';
+import { resolveSchedule } from '../schedule/options.ts';
+import type { ScheduleOptions } from '../schedule/types.ts';
+import type { JobMethod } from './discovery.ts';
+import { type CronDefaults, checkKeys, withoutUndefined } from './options.ts';
 
 /** The remedy for each option of `@Cron` that has no equivalent. */
 const UNSUPPORTED: Readonly<Record<string, string>> = {

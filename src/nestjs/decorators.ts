@@ -1,7 +1,7 @@
-import type { LeaderContext } from '../runtime/jobs/types.js';
-import type { ScheduleContext } from '../schedule/types.js';
-import { expectModule } from './missing-module.js';
-import type { LeaderCronOptions, ScheduledMethodOptions } from './options.js';
+import type { LeaderContext } from '../runtime/jobs/types.ts';
+import type { ScheduleContext } from '../schedule/types.ts';
+import { expectModule } from './missing-module.ts';
+import type { LeaderCronOptions, ScheduledMethodOptions } from './options.ts';
 
 /**
  * A decorator for a method that takes a `Context` or no argument. With two signatures, it is also assignable to

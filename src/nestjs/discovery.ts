@@ -1,6 +1,6 @@
 import type { ModulesContainer } from '@nestjs/core';
-import { RaftError } from '../core/errors.js';
-import { type Mark, ownMarks } from './decorators.js';
+import { RaftError } from '../core/errors.ts';
+import { type Mark, ownMarks } from './decorators.ts';
 
 /** A decorated method of one provider or controller. */
 export interface JobMethod extends Mark {

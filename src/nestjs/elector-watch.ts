@@ -1,6 +1,6 @@
 import { Logger } from '@nestjs/common';
-import { reasonOf } from '../runtime/reason.js';
-import { LOG_CONTEXT, type ModuleElector } from './elector.js';
+import { reasonOf } from '../runtime/reason.ts';
+import { LOG_CONTEXT, type ModuleElector } from './elector.ts';
 
 /** How long after its bootstrap an application may take to add a job through the injected elector. */
 const GRACE_MS = 10_000;

@@ -1,12 +1,12 @@
 import { Logger } from '@nestjs/common';
-import { checkOption } from '../core/errors.js';
-import { fromEnv } from '../env/index.js';
-import { DISABLED_VARIABLE, isDisabled } from '../env/variables.js';
-import { RaftNode } from '../node/node.js';
-import type { Replica } from '../replicas/replica.js';
-import { hasMethods } from '../runtime/options/options.js';
-import { MemoryStore } from '../runtime/store/memory-store.js';
-import type { RaftbeatOptions, SharedOptions } from './options.js';
+import { checkOption } from '../core/errors.ts';
+import { fromEnv } from '../env/index.ts';
+import { DISABLED_VARIABLE, isDisabled } from '../env/variables.ts';
+import { RaftNode } from '../node/node.ts';
+import type { Replica } from '../replicas/replica.ts';
+import { hasMethods } from '../runtime/options/options.ts';
+import { MemoryStore } from '../runtime/store/memory-store.ts';
+import type { RaftbeatOptions, SharedOptions } from './options.ts';
 
 /**
  * The injection token of the module's `RaftNode` or `Replica`. The elector starts after every startup hook,

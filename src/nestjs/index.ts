@@ -6,15 +6,15 @@
  * @module raftbeat/nestjs
  */
 
-export type { LeaderContext } from '../runtime/jobs/types.js';
-export type { ScheduleContext } from '../schedule/types.js';
-export { type JobDecorator, LeaderCron, LeaderInterval, WhileLeader } from './decorators.js';
-export { ELECTOR } from './elector.js';
-export { RaftbeatModule } from './module.js';
+export type { LeaderContext } from '../runtime/jobs/types.ts';
+export type { ScheduleContext } from '../schedule/types.ts';
+export { type JobDecorator, LeaderCron, LeaderInterval, WhileLeader } from './decorators.ts';
+export { ELECTOR } from './elector.ts';
+export { RaftbeatModule } from './module.ts';
 export type {
   CronDefaults,
   LeaderCronOptions,
   RaftbeatOptions,
   ScheduledMethodOptions,
   SharedOptions,
-} from './options.js';
+} from './options.ts';

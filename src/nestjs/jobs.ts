@@ -1,16 +1,16 @@
 import { Logger } from '@nestjs/common';
 import type { ModulesContainer } from '@nestjs/core';
-import { checkOption } from '../core/errors.js';
-import { outsideJob } from '../runtime/jobs/running-jobs.js';
-import { reasonOf } from '../runtime/reason.js';
-import { resolveSchedule } from '../schedule/options.js';
-import { checkTarget } from '../schedule/registration.js';
-import { startSchedule } from '../schedule/start.js';
-import type { ScheduleOptions } from '../schedule/types.js';
-import { scheduleOptionsOf } from './cron-options.js';
-import { findJobMethods, invalidJob, type JobMethod } from './discovery.js';
-import { LOG_CONTEXT, type ModuleElector, type Settings } from './elector.js';
-import { ElectorWatch } from './elector-watch.js';
+import { checkOption } from '../core/errors.ts';
+import { outsideJob } from '../runtime/jobs/running-jobs.ts';
+import { reasonOf } from '../runtime/reason.ts';
+import { resolveSchedule } from '../schedule/options.ts';
+import { checkTarget } from '../schedule/registration.ts';
+import { startSchedule } from '../schedule/start.ts';
+import type { ScheduleOptions } from '../schedule/types.ts';
+import { scheduleOptionsOf } from './cron-options.ts';
+import { findJobMethods, invalidJob, type JobMethod } from './discovery.ts';
+import { LOG_CONTEXT, type ModuleElector, type Settings } from './elector.ts';
+import { ElectorWatch } from './elector-watch.ts';
 
 interface Job extends JobMethod {
   /** Absent for `@WhileLeader`. */

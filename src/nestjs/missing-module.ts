@@ -1,6 +1,6 @@
 // Without `RaftbeatModule`, nothing searches for the decorators, so every job would stop in silence.
 import { Logger } from '@nestjs/common';
-import { LOG_CONTEXT, offReason } from './elector.js';
+import { LOG_CONTEXT, offReason } from './elector.ts';
 
 const GRACE_MS = 10_000;
 

@@ -8,13 +8,13 @@ import {
   Module,
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
-import { RaftError } from '../core/errors.js';
-import { placeAtBothEnds } from '../workarounds/nest-hook-order.js';
-import { createElector, ELECTOR, offReason, type Settings } from './elector.js';
-import { Jobs } from './jobs.js';
-import { noteModule } from './missing-module.js';
-import { checkModuleOptions, type RaftbeatOptions } from './options.js';
-import { ScopeCheck } from './scope-check.js';
+import { RaftError } from '../core/errors.ts';
+import { placeAtBothEnds } from '../workarounds/nest-hook-order.ts';
+import { createElector, ELECTOR, offReason, type Settings } from './elector.ts';
+import { Jobs } from './jobs.ts';
+import { noteModule } from './missing-module.ts';
+import { checkModuleOptions, type RaftbeatOptions } from './options.ts';
+import { ScopeCheck } from './scope-check.ts';
 
 const SETTINGS = Symbol('raftbeat.SETTINGS');
 

@@ -1,11 +1,11 @@
 import type { Logger } from '@nestjs/common';
-import { checkOption } from '../core/errors.js';
-import type { RaftNode } from '../node/node.js';
-import type { SharedRecord } from '../replicas/record.js';
-import type { Replica } from '../replicas/replica.js';
-import { checkUnknownOptions, isMisspelling } from '../runtime/options/unknown-options.js';
-import { SETTING_NAMES } from '../schedule/option-rules.js';
-import type { ScheduleOptions } from '../schedule/types.js';
+import { checkOption } from '../core/errors.ts';
+import type { RaftNode } from '../node/node.ts';
+import type { SharedRecord } from '../replicas/record.ts';
+import type { Replica } from '../replicas/replica.ts';
+import { checkUnknownOptions, isMisspelling } from '../runtime/options/unknown-options.ts';
+import { SETTING_NAMES } from '../schedule/option-rules.ts';
+import type { ScheduleOptions } from '../schedule/types.ts';
 
 /** The options of a schedule that can be set for one method or for all. The defaults follow `@Cron`. */
 export interface CronDefaults extends Omit<ScheduleOptions, 'name' | 'cron' | 'record' | 'signal'> {

@@ -1,7 +1,7 @@
 import { Logger } from '@nestjs/common';
 import type { ModulesContainer } from '@nestjs/core';
-import { LOG_CONTEXT } from './elector.js';
-import { Jobs } from './jobs.js';
+import { LOG_CONTEXT } from './elector.ts';
+import { Jobs } from './jobs.ts';
 
 const REQUEST_SCOPED =
   'no job runs in this process, because RaftbeatModule.forRootAsync depends on a request-scoped provider, ' +

@@ -1,5 +1,5 @@
-import type { RaftCore } from '../core/core.js';
-import { type ErrorReply, RaftError } from '../core/errors.js';
+import type { RaftCore } from '../core/core.ts';
+import { type ErrorReply, RaftError } from '../core/errors.ts';
 import type {
   Beat,
   BeatReply,
@@ -8,26 +8,26 @@ import type {
   PeerReply,
   RaftRequest,
   VoteReply,
-} from '../core/messages.js';
-import type { NacosDoneReply } from '../core/nacos/messages.js';
-import { type PeerSnapshot, RaftPeer } from '../core/peer.js';
+} from '../core/messages.ts';
+import type { NacosDoneReply } from '../core/nacos/messages.ts';
+import { type PeerSnapshot, RaftPeer } from '../core/peer.ts';
 import type {
   Founder,
   ReadReply,
   WriteReply,
   WritesReply,
   WritesRequest,
-} from '../core/registry/messages.js';
-import type { MembersWrite, Write } from '../core/registry/writes.js';
-import type { Submit } from '../runtime/driving/mailbox.js';
-import { SeenHeartbeats } from '../runtime/driving/seen-heartbeats.js';
-import type { Receive } from '../runtime/transport.js';
-import { decodeBeat, decodeRequest, decodeType, decodeVote } from '../wire/decode.js';
-import { errorReply } from '../wire/error-reply.js';
-import { MAX_FORWARDED } from '../wire/limits.js';
-import type { RaftMetrics } from '../wire/metrics-reply.js';
-import type { HoldReply, LeaderReply, MembersReply, RaftReply, StateReply } from '../wire/replies.js';
-import { type NacosRegistry, nacosDatums } from './nacos/registry.js';
+} from '../core/registry/messages.ts';
+import type { MembersWrite, Write } from '../core/registry/writes.ts';
+import type { Submit } from '../runtime/driving/mailbox.ts';
+import { SeenHeartbeats } from '../runtime/driving/seen-heartbeats.ts';
+import type { Receive } from '../runtime/transport.ts';
+import { decodeBeat, decodeRequest, decodeType, decodeVote } from '../wire/decode.ts';
+import { errorReply } from '../wire/error-reply.ts';
+import { MAX_FORWARDED } from '../wire/limits.ts';
+import type { RaftMetrics } from '../wire/metrics-reply.ts';
+import type { HoldReply, LeaderReply, MembersReply, RaftReply, StateReply } from '../wire/replies.ts';
+import { type NacosRegistry, nacosDatums } from './nacos/registry.ts';
 
 /**
  * Handlers for requests that complete asynchronously, for example on a commit, a disconnect or a leadership

@@ -1,12 +1,12 @@
-import { RaftCore } from '../core/core.js';
-import { NacosDatums } from '../core/nacos/datums.js';
-import type { StoredState } from '../core/outputs.js';
-import { RaftPeerSet } from '../core/peer-set.js';
-import type { Dues } from '../core/peer-table.js';
-import { Registry } from '../core/registry/registry.js';
-import { copyIncrementally } from '../runtime/store/registry-state.js';
-import type { Stored } from '../runtime/store/store.js';
-import type { ResolvedOptions } from './options.js';
+import { RaftCore } from '../core/core.ts';
+import { NacosDatums } from '../core/nacos/datums.ts';
+import type { StoredState } from '../core/outputs.ts';
+import { RaftPeerSet } from '../core/peer-set.ts';
+import type { Dues } from '../core/peer-table.ts';
+import { Registry } from '../core/registry/registry.ts';
+import { copyIncrementally } from '../runtime/store/registry-state.ts';
+import type { Stored } from '../runtime/store/store.ts';
+import type { ResolvedOptions } from './options.ts';
 
 export function createPeers({ ip, members, rules, random, timing }: ResolvedOptions): RaftPeerSet {
   if (rules === 'raftbeat') return new RaftPeerSet({ local: ip, members, rules });

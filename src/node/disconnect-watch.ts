@@ -1,8 +1,8 @@
-import { RaftError } from '../core/errors.js';
-import type { HoldRequest, RaftRequest } from '../core/messages.js';
-import type { Clock } from '../runtime/clock.js';
-import { decodeHoldReply } from '../wire/decode.js';
-import type { HoldReply } from '../wire/replies.js';
+import { RaftError } from '../core/errors.ts';
+import type { HoldRequest, RaftRequest } from '../core/messages.ts';
+import type { Clock } from '../runtime/clock.ts';
+import { decodeHoldReply } from '../wire/decode.ts';
+import type { HoldReply } from '../wire/replies.ts';
 
 export interface DisconnectWatchOptions {
   readonly ip: string;

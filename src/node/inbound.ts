@@ -1,15 +1,15 @@
-import { redactJobErrors } from '../runtime/health/health.js';
-import type { HealthMonitor } from '../runtime/health/monitor.js';
-import type { JobRunner } from '../runtime/jobs/job-runner.js';
-import { detached } from '../runtime/process/async-context.js';
-import type { Counters } from '../runtime/reporting/counters.js';
-import type { Receive } from '../runtime/transport.js';
-import type { RaftMetrics } from '../wire/metrics-reply.js';
-import { createDebug } from '../workarounds/esbuild/debug.js';
-import { RaftController, type Watch } from './controller.js';
-import type { NodeDriver } from './driver.js';
-import type { NodeWarnings } from './node-warnings.js';
-import type { RegistryClient } from './registry/client.js';
+import { redactJobErrors } from '../runtime/health/health.ts';
+import type { HealthMonitor } from '../runtime/health/monitor.ts';
+import type { JobRunner } from '../runtime/jobs/job-runner.ts';
+import { detached } from '../runtime/process/async-context.ts';
+import type { Counters } from '../runtime/reporting/counters.ts';
+import type { Receive } from '../runtime/transport.ts';
+import type { RaftMetrics } from '../wire/metrics-reply.ts';
+import { createDebug } from '../workarounds/esbuild/debug.ts';
+import { RaftController, type Watch } from './controller.ts';
+import type { NodeDriver } from './driver.ts';
+import type { NodeWarnings } from './node-warnings.ts';
+import type { RegistryClient } from './registry/client.ts';
 
 const debug = createDebug('raftbeat:node');
 

@@ -1,19 +1,19 @@
-import type { RaftCore } from '../core/core.js';
-import type { Member } from '../core/membership.js';
-import type { RaftPeerSet } from '../core/peer-set.js';
-import { isPromisedTo } from '../core/promise.js';
-import type { Datums } from '../core/registry/datums.js';
-import { NO_REVISION } from '../core/revision.js';
-import type { ClusterView } from '../runtime/health/cluster-view.js';
-import { stoppedHealth } from '../runtime/health/health.js';
-import type { HealthMonitor } from '../runtime/health/monitor.js';
-import type { PendingHandover } from '../runtime/health/waits.js';
-import type { Counters } from '../runtime/reporting/counters.js';
-import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
-import { handoverHeadline } from '../wire/phrases.js';
-import type { NodeDriver } from './driver.js';
-import type { ResolvedOptions } from './options.js';
-import { departingLeaderOf, ownRemovalOf } from './registry/removals.js';
+import type { RaftCore } from '../core/core.ts';
+import type { Member } from '../core/membership.ts';
+import type { RaftPeerSet } from '../core/peer-set.ts';
+import { isPromisedTo } from '../core/promise.ts';
+import type { Datums } from '../core/registry/datums.ts';
+import { NO_REVISION } from '../core/revision.ts';
+import type { ClusterView } from '../runtime/health/cluster-view.ts';
+import { stoppedHealth } from '../runtime/health/health.ts';
+import type { HealthMonitor } from '../runtime/health/monitor.ts';
+import type { PendingHandover } from '../runtime/health/waits.ts';
+import type { Counters } from '../runtime/reporting/counters.ts';
+import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.ts';
+import { handoverHeadline } from '../wire/phrases.ts';
+import type { NodeDriver } from './driver.ts';
+import type { ResolvedOptions } from './options.ts';
+import { departingLeaderOf, ownRemovalOf } from './registry/removals.ts';
 
 export interface NodeState {
   readonly options: ResolvedOptions;

@@ -1,7 +1,7 @@
-import type { RaftCore } from '../core/core.js';
-import { Membership } from '../core/membership.js';
-import type { StoredState } from '../core/outputs.js';
-import type { Datums } from '../core/registry/datums.js';
+import type { RaftCore } from '../core/core.ts';
+import { Membership } from '../core/membership.ts';
+import type { StoredState } from '../core/outputs.ts';
+import type { Datums } from '../core/registry/datums.ts';
 import {
   emptyStoreText,
   largeRegistryText,
@@ -11,9 +11,9 @@ import {
   type RaftWarning,
   staleObserverText,
   supersededText,
-} from '../runtime/health/warnings.js';
-import type { ResolvedOptions } from './options.js';
-import { ignoredMembersWarning, volatileRegistryWarning } from './registry/registry-warnings.js';
+} from '../runtime/health/warnings.ts';
+import type { ResolvedOptions } from './options.ts';
+import { ignoredMembersWarning, volatileRegistryWarning } from './registry/registry-warnings.ts';
 
 /**
  * A registry of this many characters needs over 1 GiB of memory, which deserves a warning regardless of

@@ -1,7 +1,7 @@
-import { checkOption, RaftError } from '../core/errors.js';
-import { Membership } from '../core/membership.js';
-import { REGISTRY_LIMITS, type RegistryLimits } from '../core/registry/limits.js';
-import { RULES, type RulesName } from '../core/rules.js';
+import { checkOption, RaftError } from '../core/errors.ts';
+import { Membership } from '../core/membership.ts';
+import { REGISTRY_LIMITS, type RegistryLimits } from '../core/registry/limits.ts';
+import { RULES, type RulesName } from '../core/rules.ts';
 import {
   checkMethods,
   checkOptionNames,
@@ -11,14 +11,14 @@ import {
   type RuntimeOptions,
   refuseUnsafeDefaults,
   resolveRuntimeOptions,
-} from '../runtime/options/options.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { MemoryStore } from '../runtime/store/memory-store.js';
-import type { RaftStore } from '../runtime/store/store.js';
-import type { Transport } from '../runtime/transport.js';
-import { MAX_KEY_LENGTH, MAX_VALUE_LENGTH } from '../wire/data.js';
-import { messageCapacity } from '../wire/limits.js';
-import type { NacosDatumStore } from './nacos/store.js';
+} from '../runtime/options/options.ts';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.ts';
+import { MemoryStore } from '../runtime/store/memory-store.ts';
+import type { RaftStore } from '../runtime/store/store.ts';
+import type { Transport } from '../runtime/transport.ts';
+import { MAX_KEY_LENGTH, MAX_VALUE_LENGTH } from '../wire/data.ts';
+import { messageCapacity } from '../wire/limits.ts';
+import type { NacosDatumStore } from './nacos/store.ts';
 
 /** Options of a `RaftNode`. Individual `Timing` options override the preset. */
 export interface RaftNodeOptions extends RuntimeOptions {

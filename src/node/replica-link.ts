@@ -1,4 +1,4 @@
-import type { JobRunner } from '../runtime/jobs/job-runner.js';
+import type { JobRunner } from '../runtime/jobs/job-runner.ts';
 
 /**
  * What a `Replica` and the `RaftNode` that it wraps know about each other. It is a class so that the node can tell

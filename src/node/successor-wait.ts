@@ -1,9 +1,9 @@
-import { runInput } from '../core/input.js';
-import { commit, sendData } from '../core/leader.js';
-import type { Clock } from '../runtime/clock.js';
-import type { Input, Mailbox } from '../runtime/driving/mailbox.js';
-import { isSuccessorBehind, type SuccessorChoice } from '../runtime/successor-choice.js';
-import type { PendingCalls } from './registry/pending-calls.js';
+import { runInput } from '../core/input.ts';
+import { commit, sendData } from '../core/leader.ts';
+import type { Clock } from '../runtime/clock.ts';
+import type { Input, Mailbox } from '../runtime/driving/mailbox.ts';
+import { isSuccessorBehind, type SuccessorChoice } from '../runtime/successor-choice.ts';
+import type { PendingCalls } from './registry/pending-calls.ts';
 
 interface Wait {
   /** Null if the leader is being removed, in which case the core starts the transfer. */

@@ -1,8 +1,8 @@
-import type { ErrorReply } from '../core/errors.js';
-import type { LeasedRuns } from '../runtime/jobs/leased-runs.js';
-import type { Receive } from '../runtime/transport.js';
-import { decodePeerReply, decodeType } from '../wire/decode.js';
-import type { NodeDriver } from './driver.js';
+import type { ErrorReply } from '../core/errors.ts';
+import type { LeasedRuns } from '../runtime/jobs/leased-runs.ts';
+import type { Receive } from '../runtime/transport.ts';
+import { decodePeerReply, decodeType } from '../wire/decode.ts';
+import type { NodeDriver } from './driver.ts';
 
 /**
  * Keeps the core of a stopped node running until its runs have stored their results in the registry (see "Run leases

@@ -1,16 +1,16 @@
 /** @module raftbeat/dashboard */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { checkOption, type ErrorReply, RaftError } from '../core/errors.js';
-import type { RaftHost } from '../host/host.js';
-import type { Elector } from '../runtime/elector.js';
-import { type Operations, operationsOf } from '../runtime/operations/operations.js';
-import { refusePlaceholders } from '../runtime/options/secret-mistakes.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { reasonOf } from '../runtime/reason.js';
-import { type PageRequest, pageRequestOf, queryOf, respond } from './dashboard/respond.js';
-import type { PageResponse } from './dashboard/responses.js';
-import { GOOD_TOKEN, isSendableToken, MIN_TOKEN_LENGTH } from './dashboard/token.js';
+import { checkOption, type ErrorReply, RaftError } from '../core/errors.ts';
+import type { RaftHost } from '../host/host.ts';
+import type { Elector } from '../runtime/elector.ts';
+import { type Operations, operationsOf } from '../runtime/operations/operations.ts';
+import { refusePlaceholders } from '../runtime/options/secret-mistakes.ts';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.ts';
+import { reasonOf } from '../runtime/reason.ts';
+import { type PageRequest, pageRequestOf, queryOf, respond } from './dashboard/respond.ts';
+import type { PageResponse } from './dashboard/responses.ts';
+import { GOOD_TOKEN, isSendableToken, MIN_TOKEN_LENGTH } from './dashboard/token.ts';
 
 export type {
   ActionReply,
@@ -19,7 +19,7 @@ export type {
   ScheduleAction,
   ScheduleReport,
   UnreadableState,
-} from '../wire/schedules.js';
+} from '../wire/schedules.ts';
 
 const AUTHORIZE_TIMEOUT_MS = 10_000;
 

@@ -1,8 +1,8 @@
 /** @module raftbeat/diagnostics */
 
 import { channel } from 'node:diagnostics_channel';
-import type { RaftNode, RaftNodeEvents } from '../node/node.js';
-import { HAS_SUBSCRIBERS } from '../runtime/reporting/listeners.js';
+import type { RaftNode, RaftNodeEvents } from '../node/node.ts';
+import { HAS_SUBSCRIBERS } from '../runtime/reporting/listeners.ts';
 
 /** A message on a channel. Use `DiagnosticsMessage<Replica>` for a replica's events. */
 export interface DiagnosticsMessage<Node = RaftNode> {

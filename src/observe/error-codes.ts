@@ -1,4 +1,4 @@
-import type { RaftErrorCode } from '../core/errors.js';
+import type { RaftErrorCode } from '../core/errors.ts';
 
 /** Every error code. Any of them can become an event, because transports and stores supply their own errors. */
 export const ERROR_CODES: readonly RaftErrorCode[] = Object.keys({

@@ -1,7 +1,7 @@
 // Reads the instances of an exporter, and warns if two of them would share their series.
-import { operationsOf } from '../runtime/operations/operations.js';
-import type { HostMetrics, RaftMetrics } from '../wire/metrics-reply.js';
-import type { Watched } from './instruments.js';
+import { operationsOf } from '../runtime/operations/operations.ts';
+import type { HostMetrics, RaftMetrics } from '../wire/metrics-reply.ts';
+import type { Watched } from './instruments.ts';
 
 interface Labels {
   /** The labels that each export had when it was last read. */

@@ -1,6 +1,6 @@
-import type { RaftErrorCode } from '../core/errors.js';
-import type { HostMetrics, LinkMetrics, RaftMetrics, Tally } from '../wire/metrics-reply.js';
-import { ERROR_CODES } from './error-codes.js';
+import type { RaftErrorCode } from '../core/errors.ts';
+import type { HostMetrics, LinkMetrics, RaftMetrics, Tally } from '../wire/metrics-reply.ts';
+import { ERROR_CODES } from './error-codes.ts';
 
 /** A `RaftNode`, a `RaftHost`, a `Replica` or the result of `startJobs`. */
 export interface Watched {

@@ -7,10 +7,10 @@ import {
   metrics,
   type Observable,
 } from '@opentelemetry/api';
-import { Exported } from './exported.js';
-import { INSTRUMENTS, type Instrument, type Watched } from './instruments.js';
+import { Exported } from './exported.ts';
+import { INSTRUMENTS, type Instrument, type Watched } from './instruments.ts';
 
-export type { Watched } from './instruments.js';
+export type { Watched } from './instruments.ts';
 
 /** How often to poll until a global meter provider is registered, in ms. */
 const POLL_MS = 1_000;

@@ -1,11 +1,11 @@
 /** @module raftbeat/prometheus */
 
 import { Counter, Gauge, type Registry } from 'prom-client';
-import type { HostMetrics, RaftMetrics } from '../wire/metrics-reply.js';
-import { Exported } from './exported.js';
-import { INSTRUMENTS, type Instrument, type Watched } from './instruments.js';
+import type { HostMetrics, RaftMetrics } from '../wire/metrics-reply.ts';
+import { Exported } from './exported.ts';
+import { INSTRUMENTS, type Instrument, type Watched } from './instruments.ts';
 
-export type { Watched } from './instruments.js';
+export type { Watched } from './instruments.ts';
 
 /** A `prom-client` registry, in either the Prometheus or the OpenMetrics format. */
 export type PrometheusRegistry = Pick<Registry, 'registerMetric' | 'removeSingleMetric'>;

@@ -1,10 +1,10 @@
-import { RaftError } from '../core/errors.js';
-import type { RaftRequest } from '../core/messages.js';
-import type { PeerSnapshot, PeerState } from '../core/peer.js';
-import { reasonOf } from '../runtime/reason.js';
-import type { Receive } from '../runtime/transport.js';
-import type { LeaseEntry } from './lease-entry.js';
-import { type LeaseOptions, RecordLease } from './record-lease.js';
+import { RaftError } from '../core/errors.ts';
+import type { RaftRequest } from '../core/messages.ts';
+import type { PeerSnapshot, PeerState } from '../core/peer.ts';
+import { reasonOf } from '../runtime/reason.ts';
+import type { Receive } from '../runtime/transport.ts';
+import type { LeaseEntry } from './lease-entry.ts';
+import { type LeaseOptions, RecordLease } from './record-lease.ts';
 
 /** The arbiter's id in the node's member list, and the `peer` label of its metrics. */
 export const ARBITER_ID = 'record';

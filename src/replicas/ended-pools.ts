@@ -1,5 +1,5 @@
-import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
-import type { SharedRecord } from './record.js';
+import type { ScheduleHost } from '../runtime/jobs/schedule-host.ts';
+import type { SharedRecord } from './record.ts';
 
 /** The key of a function on a PostgreSQL record. All copies of the package use the same key. */
 const HAS_POOL_ENDED = Symbol.for('raftbeat: has pool ended');

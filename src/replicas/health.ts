@@ -1,7 +1,7 @@
-import { describeDelay, describeJobFaults, stoppedHealth } from '../runtime/health/health.js';
-import { describeHandover, type PendingHandover } from '../runtime/health/waits.js';
-import type { Health, RaftMetrics } from '../wire/metrics-reply.js';
-import { handoverHeadline } from '../wire/phrases.js';
+import { describeDelay, describeJobFaults, stoppedHealth } from '../runtime/health/health.ts';
+import { describeHandover, type PendingHandover } from '../runtime/health/waits.ts';
+import type { Health, RaftMetrics } from '../wire/metrics-reply.ts';
+import { handoverHeadline } from '../wire/phrases.ts';
 
 /**
  * Converts the inner node's health to the replica's health, which describes the shared record instead of a

@@ -1,5 +1,5 @@
-import { RaftError, shortText } from '../core/errors.js';
-import { MAX_MS } from '../core/timing.js';
+import { RaftError, shortText } from '../core/errors.ts';
+import { MAX_MS } from '../core/timing.ts';
 
 /**
  * The format version of the stored lease. A new field needs no new version, because readers ignore unknown

@@ -1,7 +1,7 @@
-import type { RaftNode } from '../node/node.js';
-import type { ListenerMethod } from '../runtime/elector.js';
-import type { RaftWarning } from '../runtime/health/warnings.js';
-import type { Replica } from './replica.js';
+import type { RaftNode } from '../node/node.ts';
+import type { ListenerMethod } from '../runtime/elector.ts';
+import type { RaftWarning } from '../runtime/health/warnings.ts';
+import type { Replica } from './replica.ts';
 
 /**
  * A node or a replica, for a service that chooses between them at startup. TypeScript cannot call `on`, `once`

@@ -1,8 +1,8 @@
 import { hostname } from 'node:os';
-import { checkOption, RaftError, shortText } from '../core/errors.js';
-import { hasMethods, type RuntimeOptions } from '../runtime/options/options.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import type { SharedRecord } from './record.js';
+import { checkOption, RaftError, shortText } from '../core/errors.ts';
+import { hasMethods, type RuntimeOptions } from '../runtime/options/options.ts';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.ts';
+import type { SharedRecord } from './record.ts';
 
 /** Options of a {@link Replica}. */
 export interface ReplicaOptions

@@ -1,7 +1,7 @@
-import { RaftError } from '../core/errors.js';
-import type { Clock } from '../runtime/clock.js';
-import { abortable } from './abortable.js';
-import type { RecordCallOptions, SharedRecord } from './record.js';
+import { RaftError } from '../core/errors.ts';
+import type { Clock } from '../runtime/clock.ts';
+import { abortable } from './abortable.ts';
+import type { RecordCallOptions, SharedRecord } from './record.ts';
 
 export interface RecordClientOptions {
   readonly clock: Clock;

@@ -1,5 +1,5 @@
 // Recognizes two record objects for the same stored value. `inPostgres` returns the same object instead.
-import type { SharedRecord } from './record.js';
+import type { SharedRecord } from './record.ts';
 
 interface Location {
   readonly name: string;

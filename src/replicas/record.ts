@@ -1,4 +1,4 @@
-import type { RaftWarning } from '../runtime/health/warnings.js';
+import type { RaftWarning } from '../runtime/health/warnings.ts';
 
 /** Options of one call to a {@link SharedRecord}. */
 export interface RecordCallOptions {

@@ -1,6 +1,6 @@
-import { RaftError } from '../core/errors.js';
-import { HiddenGetter } from '../runtime/hidden-getter.js';
-import type { SharedRecord } from './record.js';
+import { RaftError } from '../core/errors.ts';
+import { HiddenGetter } from '../runtime/hidden-getter.ts';
+import type { SharedRecord } from './record.ts';
 
 /**
  * The record in which `startJobs` keeps the schedules, if the lease is in this one. It is always the same object,

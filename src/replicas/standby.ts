@@ -1,7 +1,7 @@
-import { RaftError, shortText } from '../core/errors.js';
-import type { Clock } from '../runtime/clock.js';
-import { reasonOf } from '../runtime/reason.js';
-import { maskUrls } from '../runtime/short-error.js';
+import { RaftError, shortText } from '../core/errors.ts';
+import type { Clock } from '../runtime/clock.ts';
+import { reasonOf } from '../runtime/reason.ts';
+import { maskUrls } from '../runtime/short-error.ts';
 
 export interface StandbyOptions {
   readonly clock: Clock;

@@ -1,8 +1,8 @@
-import type { Timing } from '../core/timing.js';
-import type { FailurePolicy } from '../runtime/jobs/failure-policy.js';
-import { isGoodRun } from '../runtime/jobs/turns.js';
-import type { EndedPools } from './ended-pools.js';
-import type { LeaseEntry } from './lease-entry.js';
+import type { Timing } from '../core/timing.ts';
+import type { FailurePolicy } from '../runtime/jobs/failure-policy.ts';
+import { isGoodRun } from '../runtime/jobs/turns.ts';
+import type { EndedPools } from './ended-pools.ts';
+import type { LeaseEntry } from './lease-entry.ts';
 
 export interface TurnOptions {
   readonly timing: Timing;

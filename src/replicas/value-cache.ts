@@ -1,4 +1,4 @@
-import { builtInModule } from '../workarounds/built-in-modules.js';
+import { builtInModule } from '../workarounds/built-in-modules.ts';
 
 /** A shorter value is cheaper to fetch than to compare. */
 const MIN_LENGTH = 1_000;

@@ -1,4 +1,4 @@
-import { MAX_MS } from '../core/timing.js';
+import { MAX_MS } from '../core/timing.ts';
 
 /** The source of time and timers. Replace it to run on virtual time. */
 export interface Clock {

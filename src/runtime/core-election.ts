@@ -1,6 +1,6 @@
-import { allowedSuccessors, electableVoters } from '../core/successors.js';
-import type { Mailbox } from './driving/mailbox.js';
-import type { Election } from './jobs/types.js';
+import { allowedSuccessors, electableVoters } from '../core/successors.ts';
+import type { Mailbox } from './driving/mailbox.ts';
+import type { Election } from './jobs/types.ts';
 
 /**
  * Adapts a running core for the job runner, so that the runner needs no special cases for the Nacos rules.

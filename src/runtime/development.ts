@@ -1,5 +1,5 @@
-import { RaftError } from '../core/errors.js';
-import { ownProcess } from './process/own-process.js';
+import { RaftError } from '../core/errors.ts';
+import { ownProcess } from './process/own-process.ts';
 
 /** While workers crash repeatedly, even `pm2 restart ecosystem.config.cjs` leaves some with the old variables. */
 const PM2_ADVICE =

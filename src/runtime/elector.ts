@@ -1,13 +1,13 @@
-import type { RaftError } from '../core/errors.js';
+import type { RaftError } from '../core/errors.ts';
 import type {
   LeaderElectFinishedEvent,
   LeaderLostEvent,
   MakeLeaderEvent,
   RaftEvents,
   StateChangeEvent,
-} from '../core/events.js';
-import type { PeerSnapshot, PeerState } from '../core/peer.js';
-import type { JobOptions, LeaderContext, WaitOptions } from './jobs/types.js';
+} from '../core/events.ts';
+import type { PeerSnapshot, PeerState } from '../core/peer.ts';
+import type { JobOptions, LeaderContext, WaitOptions } from './jobs/types.ts';
 
 /**
  * Anything that takes part in an election: a `RaftNode`, a `RaftGroup` or a `Replica`. Use it as the type of

@@ -1,4 +1,4 @@
-import { RaftError, textOf } from '../core/errors.js';
+import { RaftError, textOf } from '../core/errors.ts';
 
 export function notRunning(what: 'node' | 'host' | 'group'): RaftError {
   return new RaftError('NOT_RUNNING', `this ${what} is not running`);

@@ -1,11 +1,11 @@
-import type { RaftError } from '../core/errors.js';
-import { LeaderLostEvent, MakeLeaderEvent, type RaftEvents, StateChangeEvent } from '../core/events.js';
-import type { PeerSnapshot, PeerState } from '../core/peer.js';
-import { DeadlineTimer } from './driving/deadline-timer.js';
-import type { Mailbox } from './driving/mailbox.js';
-import { SaveBacklog } from './driving/save-backlog.js';
-import type { JobRunner, JobRunnerOptions } from './jobs/job-runner.js';
-import { explainLoss, LOSS_REASONS } from './reporting/loss-reason.js';
+import type { RaftError } from '../core/errors.ts';
+import { LeaderLostEvent, MakeLeaderEvent, type RaftEvents, StateChangeEvent } from '../core/events.ts';
+import type { PeerSnapshot, PeerState } from '../core/peer.ts';
+import { DeadlineTimer } from './driving/deadline-timer.ts';
+import type { Mailbox } from './driving/mailbox.ts';
+import { SaveBacklog } from './driving/save-backlog.ts';
+import type { JobRunner, JobRunnerOptions } from './jobs/job-runner.ts';
+import { explainLoss, LOSS_REASONS } from './reporting/loss-reason.ts';
 
 /** A running core. Each method call checks the lease against the current time. */
 export interface LeaseSource extends Pick<Mailbox, 'core' | 'isSaving' | 'deliver'> {

@@ -1,7 +1,7 @@
-import { createDebug } from '../workarounds/esbuild/debug.js';
-import { detached } from './process/async-context.js';
-import type { ExitSignals } from './process/exit-signals.js';
-import { Waiters } from './waiters.js';
+import { createDebug } from '../workarounds/esbuild/debug.ts';
+import { detached } from './process/async-context.ts';
+import type { ExitSignals } from './process/exit-signals.ts';
+import { Waiters } from './waiters.ts';
 
 const debug = createDebug('raftbeat:node');
 

@@ -1,5 +1,5 @@
-import { textOf } from '../core/errors.js';
-import { withoutColors } from './color-codes.js';
+import { textOf } from '../core/errors.ts';
+import { withoutColors } from './color-codes.ts';
 
 /** How many errors to include. The limit also prevents endless recursion if the causes form a cycle. */
 const MAX_ERRORS = 10;

@@ -1,4 +1,4 @@
-import type { Clock } from './clock.js';
+import type { Clock } from './clock.ts';
 
 /** Fewer failures schedule nothing, so that an occasional failure leaves no timer behind in a user's test. */
 const UNWATCHED_FAILURES = 20;

@@ -1,4 +1,4 @@
-import { reasonOf } from './reason.js';
+import { reasonOf } from './reason.ts';
 
 const MAX_CHARACTERS = 200;
 

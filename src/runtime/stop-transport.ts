@@ -1,5 +1,5 @@
-import type { RaftWarning } from './health/warnings.js';
-import type { ResolvedRuntimeOptions } from './options/options.js';
+import type { RaftWarning } from './health/warnings.ts';
+import type { ResolvedRuntimeOptions } from './options/options.ts';
 
 /** Short enough that the warning precedes the SIGKILL of a container runtime. */
 export const WARN_AFTER_MS = 3_000;

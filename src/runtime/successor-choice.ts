@@ -1,5 +1,5 @@
-import type { RaftCore } from '../core/core.js';
-import { allowedSuccessors, hasWholeLog, preferredSuccessors } from '../core/successors.js';
+import type { RaftCore } from '../core/core.ts';
+import { allowedSuccessors, hasWholeLog, preferredSuccessors } from '../core/successors.ts';
 
 /** What the caller of a handover says about the successor. Without any field, the core chooses. */
 export interface SuccessorChoice {

@@ -1,7 +1,7 @@
-import type { RaftError } from '../core/errors.js';
-import type { RaftRequest } from '../core/messages.js';
-import type { RaftReply } from '../wire/replies.js';
-import type { RaftWarning } from './health/warnings.js';
+import type { RaftError } from '../core/errors.ts';
+import type { RaftRequest } from '../core/messages.ts';
+import type { RaftReply } from '../wire/replies.ts';
+import type { RaftWarning } from './health/warnings.ts';
 
 /**
  * Validates and handles an inbound request. Never rejects: errors are returned as an `ErrorReply`.

@@ -1,4 +1,4 @@
-import { RaftError } from '../core/errors.js';
+import { RaftError } from '../core/errors.ts';
 
 /** The callers that are waiting for a future value, such as the next leader. */
 export class Waiters<T> {

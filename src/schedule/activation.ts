@@ -1,4 +1,4 @@
-import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
+import type { ScheduleHost } from '../runtime/jobs/schedule-host.ts';
 
 /**
  * Tells since when a schedule is in effect on this instance: it is registered, and the instance does not stand by.

@@ -1,12 +1,12 @@
 // The operator's side of a cancel. `Attempt` and `Planner` act on what it stores.
-import { checkOption, RaftError } from '../core/errors.js';
-import { isBuiltIn } from '../runtime/built-in.js';
-import { registrationOf, update } from './control.js';
-import { checkTarget, type Registration, type ScheduleTarget, sharedOf } from './registration.js';
-import { iso } from './reporting/reports.js';
-import { withRun } from './state/outcomes.js';
-import { withCanceledEntry } from './state/recent.js';
-import { decodeState, isCanceled, isTime, isUnfinished, type Run, type State } from './state/state.js';
+import { checkOption, RaftError } from '../core/errors.ts';
+import { isBuiltIn } from '../runtime/built-in.ts';
+import { registrationOf, update } from './control.ts';
+import { checkTarget, type Registration, type ScheduleTarget, sharedOf } from './registration.ts';
+import { iso } from './reporting/reports.ts';
+import { withRun } from './state/outcomes.ts';
+import { withCanceledEntry } from './state/recent.ts';
+import { decodeState, isCanceled, isTime, isUnfinished, type Run, type State } from './state/state.ts';
 
 /**
  * Cancels one run, from any instance that has registered the schedule. Resolves once the cancel is stored. The

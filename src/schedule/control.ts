@@ -1,9 +1,9 @@
-import { checkOption, RaftError, shortText } from '../core/errors.js';
-import { isBuiltIn } from '../runtime/built-in.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { checkTarget, findRegistration, type Registration, type ScheduleTarget } from './registration.js';
-import { iso } from './reporting/reports.js';
-import { decodeState, manualRunTime, type State } from './state/state.js';
+import { checkOption, RaftError, shortText } from '../core/errors.ts';
+import { isBuiltIn } from '../runtime/built-in.ts';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.ts';
+import { checkTarget, findRegistration, type Registration, type ScheduleTarget } from './registration.ts';
+import { iso } from './reporting/reports.ts';
+import { decodeState, manualRunTime, type State } from './state/state.ts';
 
 /**
  * How many times a `ScheduleControl` method retries its compare-and-swap. The limit is high because a leader

@@ -1,13 +1,13 @@
 // A schedule as the dashboard and the admin command see it.
-import type { HostedSchedule, RerunOptions } from '../runtime/jobs/schedule-host.js';
-import type { JobFault, ScheduleAttempt, ScheduleStatus } from '../wire/metrics-reply.js';
-import type { UnreadableState } from '../wire/schedules.js';
-import { storeCancel } from './cancel.js';
-import type { ScheduleControl } from './control.js';
-import type { Registration } from './registration.js';
-import { statusOf, unreadableOf } from './reporting/status.js';
-import { runAgain } from './run-again.js';
-import { attemptsOf } from './state/recent.js';
+import type { HostedSchedule, RerunOptions } from '../runtime/jobs/schedule-host.ts';
+import type { JobFault, ScheduleAttempt, ScheduleStatus } from '../wire/metrics-reply.ts';
+import type { UnreadableState } from '../wire/schedules.ts';
+import { storeCancel } from './cancel.ts';
+import type { ScheduleControl } from './control.ts';
+import type { Registration } from './registration.ts';
+import { statusOf, unreadableOf } from './reporting/status.ts';
+import { runAgain } from './run-again.ts';
+import { attemptsOf } from './state/recent.ts';
 
 export interface HostedParts extends Pick<HostedSchedule, 'namePrefix' | 'fault'> {
   readonly control: () => ScheduleControl;

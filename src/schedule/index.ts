@@ -1,14 +1,14 @@
 /** @module raftbeat/schedule */
 
-import { resolveSchedule } from './options.js';
-import { checkTarget, type ScheduleTarget } from './registration.js';
-import { startSchedule } from './start.js';
-import type { ScheduleContext, ScheduleOptions } from './types.js';
+import { resolveSchedule } from './options.ts';
+import { checkTarget, type ScheduleTarget } from './registration.ts';
+import { startSchedule } from './start.ts';
+import type { ScheduleContext, ScheduleOptions } from './types.ts';
 
-export { cancelRun } from './cancel.js';
-export { controlSchedule, type RunNowOptions, type ScheduleControl } from './control.js';
-export type { ScheduleTarget } from './registration.js';
-export type { ScheduleContext, ScheduleOptions } from './types.js';
+export { cancelRun } from './cancel.ts';
+export { controlSchedule, type RunNowOptions, type ScheduleControl } from './control.ts';
+export type { ScheduleTarget } from './registration.ts';
+export type { ScheduleContext, ScheduleOptions } from './types.ts';
 
 /**
  * Runs `job` on the leader at each time that matches `cron`. Call `schedule` on every node. Nothing runs until you

@@ -1,9 +1,9 @@
 // The one table of a schedule's options, for `schedule` and for the NestJS module.
-import { checkOption } from '../core/errors.js';
-import { checkUnknownOptions, isMisspelling } from '../runtime/options/unknown-options.js';
-import { GROUP_NAME, isGroupName } from '../wire/limits.js';
-import { HISTORY_MODES, type HistoryMode } from './state/recent.js';
-import type { ScheduleOptions } from './types.js';
+import { checkOption } from '../core/errors.ts';
+import { checkUnknownOptions, isMisspelling } from '../runtime/options/unknown-options.ts';
+import { GROUP_NAME, isGroupName } from '../wire/limits.ts';
+import { HISTORY_MODES, type HistoryMode } from './state/recent.ts';
+import type { ScheduleOptions } from './types.ts';
 
 const MAX_RETRY_DELAY_MS = 366 * 86_400_000;
 

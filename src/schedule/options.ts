@@ -1,9 +1,9 @@
-import { checkOption } from '../core/errors.js';
-import { Calendar } from './calendar/calendar.js';
-import { refuseMisreads } from './calendar/misreads.js';
-import { checkScheduleOptions, maxCatchUpOf } from './option-rules.js';
-import type { HistoryMode } from './state/recent.js';
-import type { ScheduleOptions } from './types.js';
+import { checkOption } from '../core/errors.ts';
+import { Calendar } from './calendar/calendar.ts';
+import { refuseMisreads } from './calendar/misreads.ts';
+import { checkScheduleOptions, maxCatchUpOf } from './option-rules.ts';
+import type { HistoryMode } from './state/recent.ts';
+import type { ScheduleOptions } from './types.ts';
 
 /** The first retry covers a glitch, and the second one outlasts a restart of whatever the job needs. */
 const DEFAULT_RETRY_DELAYS_MS: readonly number[] = [1_000, 600_000];

@@ -1,13 +1,13 @@
 // "Run again" on the dashboard and the command line. Unlike `runNow()`, which requests an extra run, it never
 // adds to a run that the leader is going to complete anyway.
-import { RaftError } from '../core/errors.js';
-import { progressOf } from '../wire/attempts.js';
-import { Calendar } from './calendar/calendar.js';
-import { update, withRequest } from './control.js';
-import type { Registration } from './registration.js';
-import { iso } from './reporting/reports.js';
-import { attemptsOf, recentOf } from './state/recent.js';
-import { decodeState, isUnfinished, type Run, resumeAfter, type State } from './state/state.js';
+import { RaftError } from '../core/errors.ts';
+import { progressOf } from '../wire/attempts.ts';
+import { Calendar } from './calendar/calendar.ts';
+import { update, withRequest } from './control.ts';
+import type { Registration } from './registration.ts';
+import { iso } from './reporting/reports.ts';
+import { attemptsOf, recentOf } from './state/recent.ts';
+import { decodeState, isUnfinished, type Run, resumeAfter, type State } from './state/state.ts';
 
 const REFUSALS = {
   running: 'is in progress; wait for its result',

@@ -1,12 +1,12 @@
-import { checkOption } from '../core/errors.js';
-import type { JobFault } from '../wire/metrics-reply.js';
-import { findTwoDayFields } from './calendar/misreads.js';
-import { controlSchedule, type ScheduleControl } from './control.js';
-import { Hosted } from './hosted.js';
-import type { ResolvedSchedule } from './options.js';
-import { type Registration, register, type ScheduleTarget } from './registration.js';
-import { iso } from './reporting/reports.js';
-import { Runner } from './running/runner.js';
+import { checkOption } from '../core/errors.ts';
+import type { JobFault } from '../wire/metrics-reply.ts';
+import { findTwoDayFields } from './calendar/misreads.ts';
+import { controlSchedule, type ScheduleControl } from './control.ts';
+import { Hosted } from './hosted.ts';
+import type { ResolvedSchedule } from './options.ts';
+import { type Registration, register, type ScheduleTarget } from './registration.ts';
+import { iso } from './reporting/reports.ts';
+import { Runner } from './running/runner.ts';
 
 /**
  * Registers a schedule, and runs it until it ends.

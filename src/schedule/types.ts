@@ -1,4 +1,4 @@
-import type { SharedRecord } from '../replicas/record.js';
+import type { SharedRecord } from '../replicas/record.ts';
 
 /**
  * Options of {@link schedule}.

@@ -6,8 +6,8 @@ import { constants } from 'node:os';
 import { dirname } from 'node:path';
 import { setTimeout as delay, setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { type Database, open as openDatabase, type RootDatabase } from 'lmdb';
-import type { RaftError } from '../core/errors.js';
-import type { StoredState } from '../core/outputs.js';
+import type { RaftError } from '../core/errors.ts';
+import type { StoredState } from '../core/outputs.ts';
 import {
   type Base,
   type Batch,
@@ -17,15 +17,15 @@ import {
   NO_DATA,
   type StoredData,
   type StoredDatum,
-} from '../core/registry/datum.js';
-import { checkChanges, type OwnChanges } from '../runtime/store/registry-state.js';
-import type { RaftStore, Stored } from '../runtime/store/store.js';
-import { isVoters, type StoredVoters, type Voters } from '../runtime/store/stored-voters.js';
-import { checkFormat, corrupt, earlierWriteFailed, readFileOrNull, rm, syncDirectory } from './file/files.js';
-import { LockedPath } from './locked-path.js';
-import { checkStorePath } from './paths.js';
-import { FILE_MODE } from './permissions.js';
-import { checkOwner, isStoredState, stateOf } from './stored-state.js';
+} from '../core/registry/datum.ts';
+import { checkChanges, type OwnChanges } from '../runtime/store/registry-state.ts';
+import type { RaftStore, Stored } from '../runtime/store/store.ts';
+import { isVoters, type StoredVoters, type Voters } from '../runtime/store/stored-voters.ts';
+import { checkFormat, corrupt, earlierWriteFailed, readFileOrNull, rm, syncDirectory } from './file/files.ts';
+import { LockedPath } from './locked-path.ts';
+import { checkStorePath } from './paths.ts';
+import { FILE_MODE } from './permissions.ts';
+import { checkOwner, isStoredState, stateOf } from './stored-state.ts';
 
 const FORMAT = 1;
 const HEAD = 'store';

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { readFile, readlink } from 'node:fs/promises';
-import { isOwnerListening } from './lock-socket.js';
+import { isOwnerListening } from './lock-socket.ts';
 
 /** How often the owner of a lock updates the file's modification time. */
 export const TOUCH_INTERVAL_MS = 1_000;

@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { unlink } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { sep } from 'node:path';
-import { errorField } from '../runtime/errors.js';
+import { errorField } from '../runtime/errors.ts';
 
 /** Windows uses named pipes, which leave no file behind. */
 const USES_PIPES = sep === '\\';

@@ -1,10 +1,10 @@
 import { lchown, link, mkdir, readFile, rmdir, stat, utimes, writeFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { RaftError } from '../core/errors.js';
-import { ifExists, retryWhileBusy, rm, succeeds } from './file/files.js';
-import { isRunning, type LockOwner, newOwner, parseOwner, TOUCH_INTERVAL_MS } from './lock-owner.js';
-import { listenAsOwner, removeSocket } from './lock-socket.js';
-import { DIRECTORY_MODE, FILE_MODE, type FileUser } from './permissions.js';
+import { RaftError } from '../core/errors.ts';
+import { ifExists, retryWhileBusy, rm, succeeds } from './file/files.ts';
+import { isRunning, type LockOwner, newOwner, parseOwner, TOUCH_INTERVAL_MS } from './lock-owner.ts';
+import { listenAsOwner, removeSocket } from './lock-socket.ts';
+import { DIRECTORY_MODE, FILE_MODE, type FileUser } from './permissions.ts';
 
 /**
  * The owner of a lock touches the lock file periodically. If the owner's process cannot be checked, the lock

@@ -1,15 +1,15 @@
 import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { assert, RaftError } from '../core/errors.js';
-import type { StoredState } from '../core/outputs.js';
-import type { DataChanges } from '../core/registry/datum.js';
-import { reasonOf } from '../runtime/reason.js';
-import { copyChanges, type OwnChanges } from '../runtime/store/registry-state.js';
-import { makeDirectory, retryWhileBusy } from './file/files.js';
-import { FileLock } from './lock.js';
-import { resolveStorePath } from './paths.js';
-import { type FileUser, userToKeep } from './permissions.js';
-import { isStoredState, stateOf } from './stored-state.js';
+import { assert, RaftError } from '../core/errors.ts';
+import type { StoredState } from '../core/outputs.ts';
+import type { DataChanges } from '../core/registry/datum.ts';
+import { reasonOf } from '../runtime/reason.ts';
+import { copyChanges, type OwnChanges } from '../runtime/store/registry-state.ts';
+import { makeDirectory, retryWhileBusy } from './file/files.ts';
+import { FileLock } from './lock.ts';
+import { resolveStorePath } from './paths.ts';
+import { type FileUser, userToKeep } from './permissions.ts';
+import { isStoredState, stateOf } from './stored-state.ts';
 
 /**
  * Gives one store exclusive use of a path through the lock file `<path>.lock`. Calls are serialized, so that

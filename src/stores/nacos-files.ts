@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RaftError, textOf } from '../core/errors.js';
-import type { NacosDatum } from '../core/nacos/messages.js';
-import type { NacosDatumStore } from '../node/nacos/store.js';
-import { checkFormat, replaceFile } from './file/files.js';
-import { checkStorePath, resolveStorePath } from './paths.js';
-import { DIRECTORY_MODE } from './permissions.js';
+import { RaftError, textOf } from '../core/errors.ts';
+import type { NacosDatum } from '../core/nacos/messages.ts';
+import type { NacosDatumStore } from '../node/nacos/store.ts';
+import { checkFormat, replaceFile } from './file/files.ts';
+import { checkStorePath, resolveStorePath } from './paths.ts';
+import { DIRECTORY_MODE } from './permissions.ts';
 
 const FORMAT = 1;
 const SUFFIX = '.datum.json';

@@ -1,6 +1,6 @@
 import { basename, isAbsolute, resolve, win32 } from 'node:path';
-import { checkOption } from '../core/errors.js';
-import { refuseOutsideDevelopment } from '../runtime/development.js';
+import { checkOption } from '../core/errors.ts';
+import { refuseOutsideDevelopment } from '../runtime/development.ts';
 
 /** A setting that says where a store is. */
 export interface PathSetting {

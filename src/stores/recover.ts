@@ -1,6 +1,6 @@
-import { emptyStore, type Recovery, recover } from '../runtime/store/recovery.js';
-import type { RaftStore } from '../runtime/store/store.js';
-import { forgetVoters } from '../runtime/store/stored-voters.js';
+import { emptyStore, type Recovery, recover } from '../runtime/store/recovery.ts';
+import type { RaftStore } from '../runtime/store/store.ts';
+import { forgetVoters } from '../runtime/store/stored-voters.ts';
 
 /**
  * Recovers a cluster that has permanently lost its quorum, using the store of the stopped node `ip`. With a

@@ -1,6 +1,6 @@
-import { RaftError } from '../core/errors.js';
-import { isSameNodeId } from '../core/node-id.js';
-import type { StoredState } from '../core/outputs.js';
+import { RaftError } from '../core/errors.ts';
+import { isSameNodeId } from '../core/node-id.ts';
+import type { StoredState } from '../core/outputs.ts';
 
 /** Checks that the store at `path` belongs to the node `ip`. @throws RaftError `STORE_MISMATCH` */
 export function checkOwner(path: string, owner: string, ip: string): void {

@@ -1,4 +1,4 @@
-import { isBuiltIn } from '../runtime/built-in.js';
+import { isBuiltIn } from '../runtime/built-in.ts';
 
 /** The part of a Vitest or `node:test` context that a case uses to mark itself as skipped. */
 export interface CaseRunner {

@@ -1,7 +1,7 @@
-import type { StoredState } from '../core/outputs.js';
-import type { GroupStore } from '../host/group-store.js';
-import { isBuiltIn } from '../runtime/built-in.js';
-import { type ContractCase, check } from './contract.js';
+import type { StoredState } from '../core/outputs.ts';
+import type { GroupStore } from '../host/group-store.ts';
+import { isBuiltIn } from '../runtime/built-in.ts';
+import { type ContractCase, check } from './contract.ts';
 import {
   casesOf,
   expectState,
@@ -11,8 +11,8 @@ import {
   STATE,
   type StoreFixture,
   type StoreHarness,
-} from './store-bench.js';
-import { type StateStore, stateRules } from './store-contract.js';
+} from './store-bench.ts';
+import { type StateStore, stateRules } from './store-contract.ts';
 
 type States = ReadonlyMap<string, StoredState>;
 type GroupFixture = StoreFixture<GroupStore>;

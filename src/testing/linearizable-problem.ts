@@ -1,4 +1,4 @@
-import type { RegistryOperation } from './registry-model.js';
+import type { RegistryOperation } from './registry-model.ts';
 
 /** An operation that must appear in the linearization. */
 export interface Step {

@@ -1,11 +1,11 @@
-import type { Problem, Step } from './linearizable-problem.js';
+import type { Problem, Step } from './linearizable-problem.ts';
 import {
   applyCompleted,
   applyUnknown,
   type KeyState,
   type RegistryOperation,
   UNUSED,
-} from './registry-model.js';
+} from './registry-model.ts';
 
 /** A search position: the operations linearized so far, and the resulting state of the key. */
 interface Position {

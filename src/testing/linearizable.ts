@@ -1,7 +1,7 @@
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { groupBy, problem } from './linearizable-problem.js';
-import { type Order, search } from './linearizable-search.js';
-import { type KeyState, type RegistryOperation, UNUSED } from './registry-model.js';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.ts';
+import { groupBy, problem } from './linearizable-problem.ts';
+import { type Order, search } from './linearizable-search.ts';
+import { type KeyState, type RegistryOperation, UNUSED } from './registry-model.ts';
 
 /** Options for {@link checkLinearizable}. */
 export interface LinearizableOptions {

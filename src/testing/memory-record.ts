@@ -1,7 +1,7 @@
-import { checkOption } from '../core/errors.js';
-import { defineMemoryRecord, swapValue } from '../replicas/memory/shared.js';
-import type { RecordCallOptions, SharedRecord } from '../replicas/record.js';
-import { callerOf } from '../replicas/record-client.js';
+import { checkOption } from '../core/errors.ts';
+import { defineMemoryRecord, swapValue } from '../replicas/memory/shared.ts';
+import type { RecordCallOptions, SharedRecord } from '../replicas/record.ts';
+import { callerOf } from '../replicas/record-client.ts';
 
 /**
  * An in-memory `SharedRecord` for tests. Pass the same instance to every replica or schedule that should

@@ -1,5 +1,5 @@
-import type { RecordCallOptions, SharedRecord } from '../replicas/record.js';
-import { type ContractCase, check, show } from './contract.js';
+import type { RecordCallOptions, SharedRecord } from '../replicas/record.ts';
+import { type ContractCase, check, show } from './contract.ts';
 
 /** Connects {@link recordContract} to an implementation. */
 export interface RecordHarness {

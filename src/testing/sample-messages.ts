@@ -1,17 +1,17 @@
 // One request and reply of every kind, with every field set to a value that no schema takes for a default. The
 // types make this file fail to compile when a message gains a field or a request type is added.
-import type { ErrorReply } from '../core/errors.js';
-import type { BeatReply, PeerReply, RaftRequest, VoteReply } from '../core/messages.js';
-import type { NacosDatumsReply, NacosDoneReply } from '../core/nacos/messages.js';
-import type { PeerSnapshot } from '../core/peer.js';
+import type { ErrorReply } from '../core/errors.ts';
+import type { BeatReply, PeerReply, RaftRequest, VoteReply } from '../core/messages.ts';
+import type { NacosDatumsReply, NacosDoneReply } from '../core/nacos/messages.ts';
+import type { PeerSnapshot } from '../core/peer.ts';
 import type {
   DatumsReply,
   KeysReply,
   ReadReply,
   WriteReply,
   WritesReply,
-} from '../core/registry/messages.js';
-import type { Health, HostMetrics, RaftMetrics } from '../wire/metrics-reply.js';
+} from '../core/registry/messages.ts';
+import type { Health, HostMetrics, RaftMetrics } from '../wire/metrics-reply.ts';
 import type {
   BeatsReply,
   GroupReplies,
@@ -22,7 +22,7 @@ import type {
   RaftReply,
   ResignReply,
   StateReply,
-} from '../wire/replies.js';
+} from '../wire/replies.ts';
 
 /** Makes every field required, at any depth. Counters by request type or by error code stay partial. */
 type Complete<T> = T extends readonly (infer Item)[]

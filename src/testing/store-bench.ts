@@ -1,6 +1,6 @@
-import type { StoredState } from '../core/outputs.js';
-import type { RaftStore } from '../runtime/store/store.js';
-import { type ContractCase, check } from './contract.js';
+import type { StoredState } from '../core/outputs.ts';
+import type { RaftStore } from '../runtime/store/store.ts';
+import { type ContractCase, check } from './contract.ts';
 
 /** Connects {@link storeContract} or {@link groupStoreContract} to an implementation. */
 export interface StoreHarness<Store = RaftStore> {

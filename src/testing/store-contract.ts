@@ -1,7 +1,7 @@
-import type { StoredState } from '../core/outputs.js';
-import { errorField } from '../runtime/errors.js';
-import type { RaftStore } from '../runtime/store/store.js';
-import { type ContractCase, check } from './contract.js';
+import type { StoredState } from '../core/outputs.ts';
+import { errorField } from '../runtime/errors.ts';
+import type { RaftStore } from '../runtime/store/store.ts';
+import { type ContractCase, check } from './contract.ts';
 import {
   casesOf,
   expectState,
@@ -11,8 +11,8 @@ import {
   STATE,
   type StoreFixture,
   type StoreHarness,
-} from './store-bench.js';
-import { dataRules } from './store-data-contract.js';
+} from './store-bench.ts';
+import { dataRules } from './store-data-contract.ts';
 
 /**
  * Returns the contract tests for a `RaftStore`. Persistence across store instances is checked only if the

@@ -6,11 +6,11 @@ import {
   type Op,
   type StoredData,
   type StoredDatum,
-} from '../core/registry/datum.js';
-import type { Stored } from '../runtime/store/store.js';
-import { check, show } from './contract.js';
-import { HeldData } from './sim/held-data.js';
-import { expectState, IP, LATER, type Rules, STATE, type StoreFixture } from './store-bench.js';
+} from '../core/registry/datum.ts';
+import type { Stored } from '../runtime/store/store.ts';
+import { check, show } from './contract.ts';
+import { HeldData } from './sim/held-data.ts';
+import { expectState, IP, LATER, type Rules, STATE, type StoreFixture } from './store-bench.ts';
 
 const MAX = Number.MAX_SAFE_INTEGER;
 const ODD_TEXTS = ['', ' ', '"\\\'`', '\r\n\t\0', 'ü名🙂\u2028', '\ud800', '__proto__', 'k'.repeat(5_000)];

@@ -1,11 +1,11 @@
-import type { Beat, RaftRequest } from '../core/messages.js';
-import type { PeerSnapshot } from '../core/peer.js';
-import { isBuiltIn } from '../runtime/built-in.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import type { Receive, Transport } from '../runtime/transport.js';
-import type { RaftReply, StateReply } from '../wire/replies.js';
-import { type ContractCase, check, show } from './contract.js';
-import { EXCHANGES, type Exchange } from './sample-messages.js';
+import type { Beat, RaftRequest } from '../core/messages.ts';
+import type { PeerSnapshot } from '../core/peer.ts';
+import { isBuiltIn } from '../runtime/built-in.ts';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.ts';
+import type { Receive, Transport } from '../runtime/transport.ts';
+import type { RaftReply, StateReply } from '../wire/replies.ts';
+import { type ContractCase, check, show } from './contract.ts';
+import { EXCHANGES, type Exchange } from './sample-messages.ts';
 
 /** The time limit for steps that should complete immediately. */
 const TIMEOUT_MS = 30_000;

@@ -1,9 +1,9 @@
 /** @module raftbeat/broadcast */
 
-import { checkOption } from '../core/errors.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { type Bus, type BusListener, BusTransport } from './bus/bus.js';
-import type { BusMessage } from './bus/bus-message.js';
+import { checkOption } from '../core/errors.ts';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.ts';
+import { type Bus, type BusListener, BusTransport } from './bus/bus.ts';
+import type { BusMessage } from './bus/bus-message.ts';
 
 /** Options for {@link BroadcastTransport}. */
 export interface BroadcastTransportOptions {

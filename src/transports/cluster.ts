@@ -1,10 +1,10 @@
 /** @module raftbeat/cluster */
 
 import { EventEmitter } from 'node:events';
-import { checkOption } from '../core/errors.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { type Bus, type BusListener, BusTransport } from './bus/bus.js';
-import { type BusMessage, isBusMessage } from './bus/bus-message.js';
+import { checkOption } from '../core/errors.ts';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.ts';
+import { type Bus, type BusListener, BusTransport } from './bus/bus.ts';
+import { type BusMessage, isBusMessage } from './bus/bus-message.ts';
 
 /** The subset of `ChildProcess`, `cluster.Worker` or `process` that the transport needs. */
 export interface IpcPort {

@@ -1,8 +1,8 @@
-import { RaftError } from '../core/errors.js';
-import { checkIp } from '../core/membership.js';
-import type { RaftRequest } from '../core/messages.js';
-import { nodeIdKey } from '../core/node-id.js';
-import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../runtime/transport.js';
+import { RaftError } from '../core/errors.ts';
+import { checkIp } from '../core/membership.ts';
+import type { RaftRequest } from '../core/messages.ts';
+import { nodeIdKey } from '../core/node-id.ts';
+import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../runtime/transport.ts';
 
 /**
  * An in-process network for tests.

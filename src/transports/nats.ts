@@ -1,18 +1,18 @@
 /** @module raftbeat/nats */
 
-import { checkOption, RaftError } from '../core/errors.js';
+import { checkOption, RaftError } from '../core/errors.ts';
 import {
   type Broker,
   type BrokerListener,
   soleRecipient,
   subscribeWithTimeout,
   wellFormed,
-} from './broker/broker.js';
-import { BrokerBus } from './broker/broker-bus.js';
-import type { BusSecretOptions } from './broker/options.js';
-import { checkBusOptionNames } from './broker/settings.js';
-import { BusTransport } from './bus/bus.js';
-import type { BusMessage } from './bus/bus-message.js';
+} from './broker/broker.ts';
+import { BrokerBus } from './broker/broker-bus.ts';
+import type { BusSecretOptions } from './broker/options.ts';
+import { checkBusOptionNames } from './broker/settings.ts';
+import { BusTransport } from './bus/bus.ts';
+import type { BusMessage } from './bus/bus-message.ts';
 
 /** Options for {@link NatsTransport}. */
 export interface NatsTransportOptions extends BusSecretOptions {

@@ -1,6 +1,6 @@
 // How to read a schedule's attempts. The history, the page and the CLI must agree on this.
-import type { ScheduleAttempt, ScheduleRunStatus } from './metrics-reply.js';
-import type { ScheduleReport } from './schedules.js';
+import type { ScheduleAttempt, ScheduleRunStatus } from './metrics-reply.ts';
+import type { ScheduleReport } from './schedules.ts';
 
 export type Outcome = Pick<ScheduleRunStatus | ScheduleAttempt, 'result'> &
   Pick<ScheduleAttempt, 'wasAborted' | 'wasCanceled' | 'isSuperseded'>;

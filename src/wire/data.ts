@@ -1,7 +1,7 @@
-import type { RaftError } from '../core/errors.js';
-import { MAX_PRIORITY } from '../core/membership.js';
-import type { Batch, Op, StoredDatum } from '../core/registry/datum.js';
-import { type MemberChange, RESERVED_PREFIX } from '../core/registry/members.js';
+import type { RaftError } from '../core/errors.ts';
+import { MAX_PRIORITY } from '../core/membership.ts';
+import type { Batch, Op, StoredDatum } from '../core/registry/datum.ts';
+import { type MemberChange, RESERVED_PREFIX } from '../core/registry/members.ts';
 import type {
   BeatData,
   BeatDataReply,
@@ -14,11 +14,11 @@ import type {
   ReadReply,
   WriteReply,
   WritesRequest,
-} from '../core/registry/messages.js';
-import type { Revision } from '../core/revision.js';
-import { readErrorReply, replyFields } from './error-reply.js';
-import type { Fields } from './fields.js';
-import { parseJson } from './parse-json.js';
+} from '../core/registry/messages.ts';
+import type { Revision } from '../core/revision.ts';
+import { readErrorReply, replyFields } from './error-reply.ts';
+import type { Fields } from './fields.ts';
+import { parseJson } from './parse-json.ts';
 
 export const MAX_KEY_LENGTH = 1_024;
 /** The maximum length of a serialized value, in characters. */

@@ -1,4 +1,4 @@
-import { RaftError, shortText } from '../core/errors.js';
+import { RaftError, shortText } from '../core/errors.ts';
 import type {
   Beat,
   BeatReply,
@@ -10,8 +10,8 @@ import type {
   RaftRequest,
   Vote,
   VoteReply,
-} from '../core/messages.js';
-import { MAX_MS } from '../core/timing.js';
+} from '../core/messages.ts';
+import { MAX_MS } from '../core/timing.ts';
 import {
   MAX_ITEMS,
   MAX_KEY_LENGTH,
@@ -23,12 +23,12 @@ import {
   readPriority,
   readRevision,
   readWrites,
-} from './data.js';
-import { replyFields } from './error-reply.js';
-import { Fields, readPeer } from './fields.js';
-import { MAX_GROUP_REQUESTS, readBeats } from './groups.js';
-import { MAX_DATUMS, readDatumKey, readNacosRequest } from './nacos.js';
-import type { HoldReply } from './replies.js';
+} from './data.ts';
+import { replyFields } from './error-reply.ts';
+import { Fields, readPeer } from './fields.ts';
+import { MAX_GROUP_REQUESTS, readBeats } from './groups.ts';
+import { MAX_DATUMS, readDatumKey, readNacosRequest } from './nacos.ts';
+import type { HoldReply } from './replies.ts';
 
 /**
  * The message format version, sent as `v` in requests (1 if absent). A reply uses the format of its request.

@@ -1,5 +1,5 @@
-import { type ErrorReply, RaftError, type RaftErrorCode, shortText, textOf } from '../core/errors.js';
-import { Fields } from './fields.js';
+import { type ErrorReply, RaftError, type RaftErrorCode, shortText, textOf } from '../core/errors.ts';
+import { Fields } from './fields.ts';
 
 /** The maximum length of a peer's error message, in characters. */
 const MAX_MESSAGE_LENGTH = 1_000;

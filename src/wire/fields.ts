@@ -1,9 +1,9 @@
-import { RaftError, type RaftErrorCode, shortText } from '../core/errors.js';
-import { MAX_IP_LENGTH } from '../core/membership.js';
-import type { NacosValue } from '../core/nacos/messages.js';
-import type { PeerSnapshot, PeerState } from '../core/peer.js';
-import { MAX_MS } from '../core/timing.js';
-import { GROUP_NAME, isGroupName } from './limits.js';
+import { RaftError, type RaftErrorCode, shortText } from '../core/errors.ts';
+import { MAX_IP_LENGTH } from '../core/membership.ts';
+import type { NacosValue } from '../core/nacos/messages.ts';
+import type { PeerSnapshot, PeerState } from '../core/peer.ts';
+import { MAX_MS } from '../core/timing.ts';
+import { GROUP_NAME, isGroupName } from './limits.ts';
 
 const STATES: readonly PeerState[] = ['FOLLOWER', 'CANDIDATE', 'LEADER'];
 

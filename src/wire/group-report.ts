@@ -1,5 +1,5 @@
-import type { Fields } from './fields.js';
-import { MAX_GROUP_LENGTH } from './limits.js';
+import type { Fields } from './fields.ts';
+import { MAX_GROUP_LENGTH } from './limits.ts';
 
 const MAX_HOSTS = 10_000;
 

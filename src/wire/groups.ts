@@ -1,10 +1,10 @@
-import { RaftError } from '../core/errors.js';
-import type { Beats, LedGroup } from '../core/messages.js';
-import { MAX_MS } from '../core/timing.js';
-import { readErrorCode, replyFields } from './error-reply.js';
-import type { Fields } from './fields.js';
-import { MAX_GROUP_LENGTH } from './limits.js';
-import type { BeatsReply, RefusedBeat } from './replies.js';
+import { RaftError } from '../core/errors.ts';
+import type { Beats, LedGroup } from '../core/messages.ts';
+import { MAX_MS } from '../core/timing.ts';
+import { readErrorCode, replyFields } from './error-reply.ts';
+import type { Fields } from './fields.ts';
+import { MAX_GROUP_LENGTH } from './limits.ts';
+import type { BeatsReply, RefusedBeat } from './replies.ts';
 
 export const MAX_GROUPS = 100_000;
 

@@ -1,4 +1,4 @@
-import { BYTES_PER_CHARACTER } from '../core/message-size.js';
+import { BYTES_PER_CHARACTER } from '../core/message-size.ts';
 
 /** An upper bound on the overhead of a message, excluding keys and values. */
 export const MESSAGE_FRAME_BYTES = 1_024;

@@ -1,7 +1,7 @@
-import type { RaftErrorCode } from '../core/errors.js';
-import type { RaftRequest } from '../core/messages.js';
-import type { PeerState } from '../core/peer.js';
-import type { Revision } from '../core/revision.js';
+import type { RaftErrorCode } from '../core/errors.ts';
+import type { RaftRequest } from '../core/messages.ts';
+import type { PeerState } from '../core/peer.ts';
+import type { Revision } from '../core/revision.ts';
 
 /** Counters by name. A missing counter is 0. */
 export type Tally<Name extends string> = Readonly<Partial<Record<Name, number>>>;

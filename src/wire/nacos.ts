@@ -1,15 +1,15 @@
-import { RaftError, type RaftErrorCode } from '../core/errors.js';
-import type { DatumKey } from '../core/messages.js';
+import { RaftError, type RaftErrorCode } from '../core/errors.ts';
+import type { DatumKey } from '../core/messages.ts';
 import type {
   NacosDatum,
   NacosDatumsReply,
   NacosDoneReply,
   NacosPublish,
   NacosRequest,
-} from '../core/nacos/messages.js';
-import { MAX_KEY_LENGTH } from './data.js';
-import { REMOTE_ERROR_CODES, replyFields } from './error-reply.js';
-import { Fields, readPeer } from './fields.js';
+} from '../core/nacos/messages.ts';
+import { MAX_KEY_LENGTH } from './data.ts';
+import { REMOTE_ERROR_CODES, replyFields } from './error-reply.ts';
+import { Fields, readPeer } from './fields.ts';
 
 /**
  * The maximum number of keys in a heartbeat. A Nacos heartbeat lists every key in the registry, and each

@@ -1,4 +1,4 @@
-import { readLongJson } from './long-json.js';
+import { readLongJson } from './long-json.ts';
 
 /** Input up to this length parses within a few ms, whatever it contains. */
 const SHORT = 65_536;

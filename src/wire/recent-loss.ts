@@ -1,4 +1,4 @@
-import type { ScheduleReport } from './schedules.js';
+import type { ScheduleReport } from './schedules.ts';
 
 /**
  * Describes a loss that the `lost_run` metric reports although the schedule's fault does not, usually because a

@@ -1,18 +1,18 @@
-import type { ErrorReply, RaftErrorCode } from '../core/errors.js';
-import type { Member } from '../core/membership.js';
-import type { BeatReply, PeerReply, VoteReply } from '../core/messages.js';
-import type { NacosDatumsReply, NacosDoneReply } from '../core/nacos/messages.js';
-import type { PeerSnapshot } from '../core/peer.js';
+import type { ErrorReply, RaftErrorCode } from '../core/errors.ts';
+import type { Member } from '../core/membership.ts';
+import type { BeatReply, PeerReply, VoteReply } from '../core/messages.ts';
+import type { NacosDatumsReply, NacosDoneReply } from '../core/nacos/messages.ts';
+import type { PeerSnapshot } from '../core/peer.ts';
 import type {
   DatumsReply,
   KeysReply,
   ReadReply,
   WriteReply,
   WritesReply,
-} from '../core/registry/messages.js';
-import type { Revision } from '../core/revision.js';
-import type { GroupReport } from './group-report.js';
-import type { Health, HostMetrics, RaftMetrics } from './metrics-reply.js';
+} from '../core/registry/messages.ts';
+import type { Revision } from '../core/revision.ts';
+import type { GroupReport } from './group-report.ts';
+import type { Health, HostMetrics, RaftMetrics } from './metrics-reply.ts';
 
 /**
  * The reply to a `hold` request, the long poll that detects a disconnect. A probe gets this reply

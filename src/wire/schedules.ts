@@ -1,6 +1,6 @@
 // The request with which an operator inspects and controls schedules, and its replies.
-import { type ErrorReply, RaftError, shortText } from '../core/errors.js';
-import { Fields } from './fields.js';
+import { type ErrorReply, RaftError, shortText } from '../core/errors.ts';
+import { Fields } from './fields.ts';
 import type {
   Health,
   HostMetrics,
@@ -9,7 +9,7 @@ import type {
   RaftMetrics,
   ScheduleAttempt,
   ScheduleStatus,
-} from './metrics-reply.js';
+} from './metrics-reply.ts';
 
 const ACTIONS: readonly ScheduleAction[] = ['runNow', 'pause', 'resume'];
 

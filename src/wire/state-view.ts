@@ -1,8 +1,8 @@
-import { RaftError } from '../core/errors.js';
-import { readRevision } from './data.js';
-import { replyFields } from './error-reply.js';
-import type { StateReply } from './replies.js';
-import { type ReportedHealth, readHealth } from './voting-status.js';
+import { RaftError } from '../core/errors.ts';
+import { readRevision } from './data.ts';
+import { replyFields } from './error-reply.ts';
+import type { StateReply } from './replies.ts';
+import { type ReportedHealth, readHealth } from './voting-status.ts';
 
 /** A node's `state` reply. */
 export interface View extends Omit<StateReply, 'peers' | 'members' | 'health'> {

@@ -1,4 +1,4 @@
-import { RaftError, type RaftErrorCode, shortText } from '../core/errors.js';
+import { RaftError, type RaftErrorCode, shortText } from '../core/errors.ts';
 
 const DATE_AND_TIME = /^(\d{4}-\d\d-\d\d)(?:(?:T|,? +)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?)?(.*)$/i;
 const OFFSET = /^ *(?:UTC|GMT)?([+-])(\d\d?)(?::?([0-5]\d))?$/i;

@@ -1,4 +1,4 @@
-import type { JobsReport } from './schedules.js';
+import type { JobsReport } from './schedules.ts';
 
 /** Says which states an instance cannot read, with one sentence for each reason. The page and the CLI show it. */
 export function describeUnreadable({

@@ -1,10 +1,10 @@
-import type { Member } from '../core/membership.js';
-import type { Revision } from '../core/revision.js';
-import { readRevision } from './data.js';
-import { replyFields } from './error-reply.js';
-import type { Fields } from './fields.js';
-import { type GroupReport, readGroupReport } from './group-report.js';
-import type { EventLoopDelay, Health } from './metrics-reply.js';
+import type { Member } from '../core/membership.ts';
+import type { Revision } from '../core/revision.ts';
+import { readRevision } from './data.ts';
+import { replyFields } from './error-reply.ts';
+import type { Fields } from './fields.ts';
+import { type GroupReport, readGroupReport } from './group-report.ts';
+import type { EventLoopDelay, Health } from './metrics-reply.ts';
 
 const MAX_MEMBERS = 10_000;
 const MAX_TEXT = 100_000;

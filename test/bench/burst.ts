@@ -6,11 +6,11 @@ import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { freeAddresses } from '../support/ports.js';
-import { directoryOfRun, limitRun } from './bounds.js';
-import type { Result, Setup } from './burst/member.js';
-import { Machine } from './report.js';
-import { describe, rangeOf } from './statistics.js';
+import { freeAddresses } from '../support/ports.ts';
+import { directoryOfRun, limitRun } from './bounds.ts';
+import type { Result, Setup } from './burst/member.ts';
+import { Machine } from './report.ts';
+import { describe, rangeOf } from './statistics.ts';
 
 const DAY_MS = 86_400_000;
 

@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { freeAddresses } from '../support/ports.js';
-import { Worker } from '../support/worker.js';
-import { alternate } from './alternate.js';
-import { directoryOfRun, limitRun } from './bounds.js';
-import { startLoad } from './busy/load.js';
-import type { ServiceCalls, ServiceOptions } from './busy/service.js';
-import { describe, median, ratioOf } from './statistics.js';
+import { freeAddresses } from '../support/ports.ts';
+import { Worker } from '../support/worker.ts';
+import { alternate } from './alternate.ts';
+import { directoryOfRun, limitRun } from './bounds.ts';
+import { startLoad } from './busy/load.ts';
+import type { ServiceCalls, ServiceOptions } from './busy/service.ts';
+import { describe, median, ratioOf } from './statistics.ts';
 
 interface Service {
   readonly address: string;

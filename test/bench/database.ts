@@ -10,10 +10,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import pg from 'pg';
-import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.js';
-import { startPostgres } from '../support/servers/postgres.js';
-import type { Workload } from './database/service.js';
-import { Machine } from './report.js';
+import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.ts';
+import { startPostgres } from '../support/servers/postgres.ts';
+import type { Workload } from './database/service.ts';
+import { Machine } from './report.ts';
 
 interface Database {
   readonly url: string;

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { freeAddresses } from '../../src/cli/demo/addresses.js';
+import { freeAddresses } from '../../src/cli/demo/addresses.ts';
 
 /** Returns the version of etcd, or null if it is not installed. */
 export function version(): string | null {

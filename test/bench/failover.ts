@@ -2,11 +2,11 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { directoryOfRun } from './bounds.js';
-import type { Candidate, Failover, Trials } from './failover/candidate.js';
-import { candidateSets } from './failover/candidates.js';
-import { Machine } from './report.js';
-import { describe, median, rangeOf } from './statistics.js';
+import { directoryOfRun } from './bounds.ts';
+import type { Candidate, Failover, Trials } from './failover/candidate.ts';
+import { candidateSets } from './failover/candidates.ts';
+import { Machine } from './report.ts';
+import { describe, median, rangeOf } from './statistics.ts';
 
 /** The time limit per trial. */
 const TRIAL_MS = 20_000;

@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { freeAddresses } from '../../src/cli/demo/addresses.js';
-import { Worker } from '../support/worker.js';
-import { directoryOfRun, limitRun } from './bounds.js';
-import { nowMs } from './failover/watch.js';
-import type { HostCalls } from './groups/member.js';
-import { Machine } from './report.js';
-import { cpuMs, residentBytes } from './rest/usage.js';
+import { freeAddresses } from '../../src/cli/demo/addresses.ts';
+import { Worker } from '../support/worker.ts';
+import { directoryOfRun, limitRun } from './bounds.ts';
+import { nowMs } from './failover/watch.ts';
+import type { HostCalls } from './groups/member.ts';
+import { Machine } from './report.ts';
+import { cpuMs, residentBytes } from './rest/usage.ts';
 
 const { values } = parseArgs({
   options: {

@@ -8,8 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { RaftNode } from 'raftbeat';
-import { freeAddresses } from '../../src/cli/demo/addresses.js';
-import { describe, rangeOf, ratioOf } from './statistics.js';
+import { freeAddresses } from '../../src/cli/demo/addresses.ts';
+import { describe, rangeOf, ratioOf } from './statistics.ts';
 
 const { values } = parseArgs({
   options: { baseline: { type: 'string' }, rounds: { type: 'string', default: '100' } },

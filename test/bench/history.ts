@@ -5,8 +5,8 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { RaftNode } from 'raftbeat';
 import { schedule } from 'raftbeat/schedule';
-import { heapBytes } from '../support/heap.js';
-import { World } from '../support/virtual/time.js';
+import { heapBytes } from '../support/heap.ts';
+import { World } from '../support/virtual/time.ts';
 
 const { values } = parseArgs({
   options: { schedules: { type: 'string', default: '10000' }, history: { type: 'string' } },

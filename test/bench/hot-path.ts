@@ -4,13 +4,13 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { inputs, others } from './hot-path/cases.js';
-import { membersOf } from './hot-path/cores.js';
-import { bytesPerPair } from './hot-path/heap.js';
-import { liferaft } from './hot-path/liferaft.js';
-import { bytesPerCall, type Case, rounds } from './hot-path/rounds.js';
-import { Machine } from './report.js';
-import { describe, type Estimate, median, ratioOf } from './statistics.js';
+import { inputs, others } from './hot-path/cases.ts';
+import { membersOf } from './hot-path/cores.ts';
+import { bytesPerPair } from './hot-path/heap.ts';
+import { liferaft } from './hot-path/liferaft.ts';
+import { bytesPerCall, type Case, rounds } from './hot-path/rounds.ts';
+import { Machine } from './report.ts';
+import { describe, type Estimate, median, ratioOf } from './statistics.ts';
 
 const FEW = 3;
 const MANY = 51;

@@ -4,12 +4,12 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { freeAddresses } from '../support/ports.js';
-import { PREVIOUS_VERSION } from '../support/previous-release.js';
-import { directoryOfRun } from './bounds.js';
-import { unpack } from './release.js';
-import { cpuMs } from './rest/usage.js';
-import { describe, ratioOf, sum } from './statistics.js';
+import { freeAddresses } from '../support/ports.ts';
+import { PREVIOUS_VERSION } from '../support/previous-release.ts';
+import { directoryOfRun } from './bounds.ts';
+import { unpack } from './release.ts';
+import { cpuMs } from './rest/usage.ts';
+import { describe, ratioOf, sum } from './statistics.ts';
 
 const { values } = parseArgs({
   options: {

@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { Machine } from './report.js';
-import { describe, median, ratioOf } from './statistics.js';
+import { Machine } from './report.ts';
+import { describe, median, ratioOf } from './statistics.ts';
 
 const { values } = parseArgs({
   options: {

@@ -8,11 +8,11 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { MemoryNetwork, MemoryStore, RaftNode, type RaftStore, type StoredDatum } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
-import { directoryOfRun } from './bounds.js';
-import type { Opening } from './keys/open.js';
-import { VALUE_BYTES } from './registry/load.js';
-import { Machine } from './report.js';
-import { median } from './statistics.js';
+import { directoryOfRun } from './bounds.ts';
+import type { Opening } from './keys/open.ts';
+import { VALUE_BYTES } from './registry/load.ts';
+import { Machine } from './report.ts';
+import { median } from './statistics.ts';
 
 const { values } = parseArgs({
   options: {

@@ -2,12 +2,12 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { directoryOfRun, limitRun } from './bounds.js';
-import { type Connected, connected } from './large/connected.js';
-import type { Cluster } from './large/counted-simulation.js';
-import { simulated, type Trial } from './large/simulated.js';
-import { Machine } from './report.js';
-import { median, quantile } from './statistics.js';
+import { directoryOfRun, limitRun } from './bounds.ts';
+import { type Connected, connected } from './large/connected.ts';
+import type { Cluster } from './large/counted-simulation.ts';
+import { simulated, type Trial } from './large/simulated.ts';
+import { Machine } from './report.ts';
+import { median, quantile } from './statistics.ts';
 
 const { values } = parseArgs({
   options: {

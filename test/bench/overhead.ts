@@ -8,12 +8,12 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { condaPrograms } from '../support/conda.js';
-import { hasPostgres, startPostgres } from '../support/servers/postgres.js';
-import { limitRun } from './bounds.js';
-import { measureTogether, type Variant } from './overhead/measure.js';
-import { Machine } from './report.js';
-import { describe, median, ratioOf } from './statistics.js';
+import { condaPrograms } from '../support/conda.ts';
+import { hasPostgres, startPostgres } from '../support/servers/postgres.ts';
+import { limitRun } from './bounds.ts';
+import { measureTogether, type Variant } from './overhead/measure.ts';
+import { Machine } from './report.ts';
+import { describe, median, ratioOf } from './statistics.ts';
 
 const BASELINE: Variant = { about: 'no raftbeat' };
 const VARIANTS: Readonly<Record<string, Variant>> = {

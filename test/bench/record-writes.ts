@@ -5,7 +5,7 @@ import { RaftNode } from 'raftbeat';
 import type { RecordCallOptions } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
-import { World } from '../support/virtual/time.js';
+import { World } from '../support/virtual/time.ts';
 
 const { values } = parseArgs({ options: { schedules: { type: 'string', default: '1,25,500' } } });
 const PERIOD_MS = 600_000;

@@ -4,12 +4,12 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { directoryOfRun, limitRun } from './bounds.js';
-import { version } from './etcd.js';
-import { large } from './registry/large.js';
-import { rounds, summary } from './registry/rounds.js';
-import { unpack } from './release.js';
-import { Machine } from './report.js';
+import { directoryOfRun, limitRun } from './bounds.ts';
+import { version } from './etcd.ts';
+import { large } from './registry/large.ts';
+import { rounds, summary } from './registry/rounds.ts';
+import { unpack } from './release.ts';
+import { Machine } from './report.ts';
 
 const { values } = parseArgs({
   options: {

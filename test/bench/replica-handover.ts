@@ -1,8 +1,8 @@
 // Measures how long a handover leaves replicas with default options without a leader. It runs on virtual time,
 // with one seed for each trial, so the result does not depend on the machine. A database call takes 2 ms.
 import { parseArgs } from 'node:util';
-import { ReplicaCluster } from '../support/virtual/replica-cluster.js';
-import { median, quantile } from './statistics.js';
+import { ReplicaCluster } from '../support/virtual/replica-cluster.ts';
+import { median, quantile } from './statistics.ts';
 
 const { values } = parseArgs({ options: { trials: { type: 'string', default: '300' } } });
 const DEFAULT_TIMEOUT_MS = 5_000;

@@ -6,12 +6,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import pg from 'pg';
 import { Replica } from 'raftbeat/replicas';
-import { connect } from '../integration/records/open.js';
-import { findKubernetes, Kubernetes } from '../support/servers/kubernetes.js';
-import { command, findMongo, ReplicaSet } from '../support/servers/mongo.js';
-import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.js';
-import { startPostgres } from '../support/servers/postgres.js';
-import { Machine } from './report.js';
+import { connect } from '../integration/records/open.ts';
+import { findKubernetes, Kubernetes } from '../support/servers/kubernetes.ts';
+import { command, findMongo, ReplicaSet } from '../support/servers/mongo.ts';
+import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.ts';
+import { startPostgres } from '../support/servers/postgres.ts';
+import { Machine } from './report.ts';
 
 interface CountingServer {
   readonly url: string;

@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { directoryOfRun, limitRun } from './bounds.js';
-import { version } from './etcd.js';
-import { Machine } from './report.js';
-import { measure, type Rest } from './rest/measure.js';
-import { sides } from './rest/sides.js';
-import { median } from './statistics.js';
+import { directoryOfRun, limitRun } from './bounds.ts';
+import { version } from './etcd.ts';
+import { Machine } from './report.ts';
+import { measure, type Rest } from './rest/measure.ts';
+import { sides } from './rest/sides.ts';
+import { median } from './statistics.ts';
 
 const { values } = parseArgs({
   options: {

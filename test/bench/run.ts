@@ -3,11 +3,11 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { areInstalled } from '../support/debian.js';
-import { findKubernetes } from '../support/servers/kubernetes.js';
-import { findMongo } from '../support/servers/mongo.js';
-import { findMysql } from '../support/servers/mysql.js';
-import { ignoreShellSettings } from '../support/shell-settings.js';
+import { areInstalled } from '../support/debian.ts';
+import { findKubernetes } from '../support/servers/kubernetes.ts';
+import { findMongo } from '../support/servers/mongo.ts';
+import { findMysql } from '../support/servers/mysql.ts';
+import { ignoreShellSettings } from '../support/shell-settings.ts';
 
 ignoreShellSettings();
 // Many benchmarks leave out the secret or the store, so as to measure the rest.

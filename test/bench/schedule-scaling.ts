@@ -4,9 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { schedule } from 'raftbeat/schedule';
-import { alternate } from './alternate.js';
-import { limitRun } from './bounds.js';
-import { describe, median, ratioOf } from './statistics.js';
+import { alternate } from './alternate.ts';
+import { limitRun } from './bounds.ts';
+import { describe, median, ratioOf } from './statistics.ts';
 
 /** CPU times, in ms. */
 type Costs = Readonly<Record<'registering' | 'running', number>>;

@@ -6,12 +6,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { freeAddresses } from '../support/ports.js';
-import { startPostgres } from '../support/servers/postgres.js';
-import { directoryOfRun, limitRun } from './bounds.js';
-import { Machine } from './report.js';
-import type { Command, Setup } from './schedules/member.js';
-import { describe, median, ratioOf, sum } from './statistics.js';
+import { freeAddresses } from '../support/ports.ts';
+import { startPostgres } from '../support/servers/postgres.ts';
+import { directoryOfRun, limitRun } from './bounds.ts';
+import { Machine } from './report.ts';
+import type { Command, Setup } from './schedules/member.ts';
+import { describe, median, ratioOf, sum } from './statistics.ts';
 
 /** A whole number of heartbeat intervals, so that every round includes the same work. */
 const ROUND_MS = 2_000;

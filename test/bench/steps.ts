@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import pg from 'pg';
-import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.js';
-import { otherThanRoot, startPostgres } from '../support/servers/postgres.js';
+import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.ts';
+import { otherThanRoot, startPostgres } from '../support/servers/postgres.ts';
 
 const { values } = parseArgs({
   options: {

@@ -8,12 +8,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import pg from 'pg';
-import { freeAddresses } from '../support/ports.js';
-import { until } from '../support/runs.js';
-import { command, findMongo, startMongod } from '../support/servers/mongo.js';
-import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.js';
-import { startPostgres } from '../support/servers/postgres.js';
-import { directoryOfRun } from './bounds.js';
+import { freeAddresses } from '../support/ports.ts';
+import { until } from '../support/runs.ts';
+import { command, findMongo, startMongod } from '../support/servers/mongo.ts';
+import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.ts';
+import { startPostgres } from '../support/servers/postgres.ts';
+import { directoryOfRun } from './bounds.ts';
 
 const { values } = parseArgs({
   options: {

@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { slowTest } from '../support/sweeps.js';
-import { ROOT } from './documents.js';
-import { Workspace } from './workspace.js';
+import { slowTest } from '../support/sweeps.ts';
+import { ROOT } from './documents.ts';
+import { Workspace } from './workspace.ts';
 
 const EXAMPLES = readdirSync(join(ROOT, 'src'), { recursive: true, encoding: 'utf8' })
   .filter((path) => path.endsWith('.ts'))

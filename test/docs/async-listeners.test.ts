@@ -2,10 +2,10 @@
 import { type EventEmitter, on, once } from 'node:events';
 import type { PeerSnapshot, RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
-import { L } from '../support/constants.js';
-import { seeds } from '../support/sweeps.js';
-import { electedCluster, type NodeCluster } from '../support/virtual/node-cluster.js';
-import { fragmentOf } from './documents.js';
+import { L } from '../support/constants.ts';
+import { seeds } from '../support/sweeps.ts';
+import { electedCluster, type NodeCluster } from '../support/virtual/node-cluster.ts';
+import { fragmentOf } from './documents.ts';
 
 type Follow = (raft: RaftNode, connectTo: (leader: PeerSnapshot | null) => Promise<void>) => Promise<unknown>;
 

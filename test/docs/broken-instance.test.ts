@@ -1,11 +1,11 @@
 // Runs the manual's two checks for a broken instance on virtual time, with the default timeouts.
 import { transformSync } from 'esbuild';
 import { describe, expect, test } from 'vitest';
-import { forbidUnhandledRejections } from '../support/promises.js';
-import { fail, hang } from '../support/schedules/schedule-cluster.js';
-import { type Instance, type Kind, Service } from '../support/schedules/service.js';
-import { slowTest, sweep, sweepOr } from '../support/sweeps.js';
-import { readDocument, recipesOf } from './documents.js';
+import { forbidUnhandledRejections } from '../support/promises.ts';
+import { fail, hang } from '../support/schedules/schedule-cluster.ts';
+import { type Instance, type Kind, Service } from '../support/schedules/service.ts';
+import { slowTest, sweep, sweepOr } from '../support/sweeps.ts';
+import { readDocument, recipesOf } from './documents.ts';
 
 forbidUnhandledRejections();
 

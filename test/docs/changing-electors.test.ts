@@ -1,7 +1,7 @@
 // Follows "Moving between nodes and replicas" in deployment.md, on virtual time.
 import { describe, expect, test } from 'vitest';
-import { A, B, C } from '../support/constants.js';
-import { elected, type Kind, Service } from '../support/schedules/service.js';
+import { A, B, C } from '../support/constants.ts';
+import { elected, type Kind, Service } from '../support/schedules/service.ts';
 
 const LEASED = { runLeaseMs: 4_000 };
 

@@ -1,11 +1,11 @@
 // Runs the recipe for a schedule per user on three nodes, on virtual time.
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { expect, test, vi } from 'vitest';
-import { delay, ScheduleCluster } from '../support/schedules/schedule-cluster.js';
-import { ScheduleRecord } from '../support/schedules/stored-state.js';
-import { slowTest } from '../support/sweeps.js';
-import { readDocument } from './documents.js';
-import { Workspace } from './workspace.js';
+import { delay, ScheduleCluster } from '../support/schedules/schedule-cluster.ts';
+import { ScheduleRecord } from '../support/schedules/stored-state.ts';
+import { slowTest } from '../support/sweeps.ts';
+import { readDocument } from './documents.ts';
+import { Workspace } from './workspace.ts';
 
 const code = readDocument('examples/recipes/schedule-per-user.mjs').text;
 const functions = code.slice(code.indexOf('const active'), code.indexOf('apply(new Map'));

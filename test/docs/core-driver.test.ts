@@ -9,11 +9,11 @@ import {
   type Transport,
 } from 'raftbeat';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { driveCore } from '../../examples/recipes/core-driver.js';
-import { A, B, C, L } from '../support/constants.js';
-import { candidate, leaderOf } from '../support/core/helpers.js';
-import { fakeTimers } from '../support/fake-timers.js';
-import { TestStore } from '../support/virtual/store.js';
+import { driveCore } from '../../examples/recipes/core-driver.ts';
+import { A, B, C, L } from '../support/constants.ts';
+import { candidate, leaderOf } from '../support/core/helpers.ts';
+import { fakeTimers } from '../support/fake-timers.ts';
+import { TestStore } from '../support/virtual/store.ts';
 
 const MEMBERS = [A, B, C];
 const advance = vi.advanceTimersByTimeAsync;

@@ -4,8 +4,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, test } from 'vitest';
-import { compiled } from '../support/compiled.js';
-import { slowTest, sweep } from '../support/sweeps.js';
+import { compiled } from '../support/compiled.ts';
+import { slowTest, sweep } from '../support/sweeps.ts';
 import {
   anchorsOf,
   DOCUMENTS,
@@ -15,8 +15,8 @@ import {
   readDocument,
   SNIPPETS,
   snippetsOfKind,
-} from './documents.js';
-import { Workspace } from './workspace.js';
+} from './documents.ts';
+import { Workspace } from './workspace.ts';
 
 const readme = readDocument('README.md');
 const steady = pathToFileURL(await compiled(new URL('steady-clock.ts', import.meta.url))).href;

@@ -7,8 +7,8 @@ import { dashboard } from 'raftbeat/dashboard';
 import { Replica } from 'raftbeat/replicas';
 import { type ScheduleContext, type ScheduleOptions, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
-import { closeBrowser, openPage } from '../support/servers/chromium.js';
-import { World } from '../support/virtual/time.js';
+import { closeBrowser, openPage } from '../support/servers/chromium.ts';
+import { World } from '../support/virtual/time.ts';
 
 const START = Date.parse('2027-01-10T02:29:30Z');
 const MINUTE = 60_000;

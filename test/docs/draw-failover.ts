@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { RaftNode } from 'raftbeat';
-import { Network, TestTransport } from '../support/virtual/network.js';
-import { World } from '../support/virtual/time.js';
+import { Network, TestTransport } from '../support/virtual/network.ts';
+import { World } from '../support/virtual/time.ts';
 
 const MEMBERS = ['a', 'b', 'c'];
 const CRASH_MS = 4_300;

@@ -1,8 +1,8 @@
 // An editor shows only the comment of the overload that a call resolves to.
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { slowTest } from '../support/sweeps.js';
-import { ROOT } from './documents.js';
+import { slowTest } from '../support/sweeps.ts';
+import { ROOT } from './documents.ts';
 
 const CALLS = ['jobs', 'node', 'host'].flatMap((name) => [
   `${name}.stop()`,

@@ -1,8 +1,8 @@
 // Checks the answers in events.md, and "Keeping an instance from leading" in operations.md.
 import { type Member, RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
-import { H, L, TIMING } from '../support/constants.js';
-import { electedCluster, type NodeCluster, type Peer } from '../support/virtual/node-cluster.js';
+import { H, L, TIMING } from '../support/constants.ts';
+import { electedCluster, type NodeCluster, type Peer } from '../support/virtual/node-cluster.ts';
 
 test('off() removes one listener', async () => {
   const { cluster, leader } = await electedCluster();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { slowTest } from '../support/sweeps.js';
-import { readDocument } from './documents.js';
-import { Workspace } from './workspace.js';
+import { slowTest } from '../support/sweeps.ts';
+import { readDocument } from './documents.ts';
+import { Workspace } from './workspace.ts';
 
 const code = readDocument('examples/recipes/logtape.mjs').text;
 

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { expect, test } from 'vitest';
-import { HOST, LEADER, telling } from '../support/virtual/watched.js';
+import { HOST, LEADER, telling } from '../support/virtual/watched.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const monitoring = readFileSync(`${root}src/docs/monitoring.md`, 'utf8');

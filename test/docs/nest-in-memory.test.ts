@@ -1,10 +1,10 @@
 import { LeaderCron } from 'raftbeat/nestjs';
 import { inMemory, Replica } from 'raftbeat/replicas';
 import { expect, test, vi } from 'vitest';
-import { cleanups } from '../support/cleanups.js';
-import { fakeTimers } from '../support/fake-timers.js';
-import { Application, reports } from '../unit/nestjs/application.js';
-import { fragmentOf } from './documents.js';
+import { cleanups } from '../support/cleanups.ts';
+import { fakeTimers } from '../support/fake-timers.ts';
+import { Application, reports } from '../unit/nestjs/application.ts';
+import { fragmentOf } from './documents.ts';
 
 test('the NestJS options for one process run a method at once, and warn once', async () => {
   fakeTimers({ now: new Date('2027-01-10T03:00:00.100Z') });

@@ -1,7 +1,7 @@
 // Checks "Members" in options.md.
 import { expect, test } from 'vitest';
-import { A, B, C, L } from '../support/constants.js';
-import { NodeCluster } from '../support/virtual/node-cluster.js';
+import { A, B, C, L } from '../support/constants.ts';
+import { NodeCluster } from '../support/virtual/node-cluster.ts';
 
 test('a returning node with a higher priority leads again only after the leader resigns', async () => {
   const cluster = new NodeCluster([A, B, { ip: C, priority: 2 }]);

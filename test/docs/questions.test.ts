@@ -5,11 +5,11 @@ import { startJobs } from 'raftbeat/jobs';
 import { inMemory, Replica } from 'raftbeat/replicas';
 import { cancelRun, schedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { Calendar } from '../../src/schedule/calendar/calendar.js';
-import { A, B, C, H, L } from '../support/constants.js';
-import { fakeTimers } from '../support/fake-timers.js';
-import { EVERY_MINUTE, elected, KINDS } from '../support/schedules/service.js';
-import { electedCluster, NodeCluster, registryCluster } from '../support/virtual/node-cluster.js';
+import { Calendar } from '../../src/schedule/calendar/calendar.ts';
+import { A, B, C, H, L } from '../support/constants.ts';
+import { fakeTimers } from '../support/fake-timers.ts';
+import { EVERY_MINUTE, elected, KINDS } from '../support/schedules/service.ts';
+import { electedCluster, NodeCluster, registryCluster } from '../support/virtual/node-cluster.ts';
 
 const DEFAULTS = { leaderTimeoutMs: 5_000, handoverMs: 5_000 };
 

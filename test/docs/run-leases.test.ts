@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { DOCUMENTS } from './documents.js';
+import { DOCUMENTS } from './documents.ts';
 
 const BLOCKS = DOCUMENTS.flatMap(({ path, text }) =>
   [...text.matchAll(/^```(?:js|ts|javascript|typescript)\b.*\n([\s\S]*?)^```/gm)].map(([, code = '']) => ({

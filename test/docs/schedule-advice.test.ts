@@ -1,6 +1,6 @@
 // Checks the manual's advice about schedules on three instances, on virtual time.
 import { describe, expect, test } from 'vitest';
-import { elected, Service } from '../support/schedules/service.js';
+import { elected, Service } from '../support/schedules/service.ts';
 
 test('a time that differs between the instances runs a job twice', async () => {
   // Virtual time starts at 22:13:20.

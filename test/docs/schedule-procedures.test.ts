@@ -3,12 +3,12 @@ import { type Jobs, startJobs } from 'raftbeat/jobs';
 import { controlSchedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { SCHEDULES_RECORD } from '../../src/replicas/schedules-record.js';
-import { SimRandom } from '../../src/testing/sim/random.js';
-import { START } from '../support/schedules/schedule-cluster.js';
-import { sweep } from '../support/sweeps.js';
-import { World } from '../support/virtual/time.js';
-import { recipesOf } from './documents.js';
+import { SCHEDULES_RECORD } from '../../src/replicas/schedules-record.ts';
+import { SimRandom } from '../../src/testing/sim/random.ts';
+import { START } from '../support/schedules/schedule-cluster.ts';
+import { sweep } from '../support/sweeps.ts';
+import { World } from '../support/virtual/time.ts';
+import { recipesOf } from './documents.ts';
 
 const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
 const EVERY_10_S = '*/10 * * * * *';

@@ -1,10 +1,10 @@
 // Runs the recipes that need no server.
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
-import type { Run } from '../support/runs.js';
-import { slowTest } from '../support/sweeps.js';
-import { ROOT } from './documents.js';
-import { Workspace } from './workspace.js';
+import type { Run } from '../support/runs.ts';
+import { slowTest } from '../support/sweeps.ts';
+import { ROOT } from './documents.ts';
+import { Workspace } from './workspace.ts';
 
 function start(workspace: Workspace, name: string): Run {
   const code = readFileSync(`${ROOT}examples/recipes/${name}.ts`, 'utf8');

@@ -1,6 +1,6 @@
 // At its prompt, zsh treats `#` as an ordinary word, and so does cmd.exe.
 import { expect, test } from 'vitest';
-import { DOCUMENTS, readDocument } from './documents.js';
+import { DOCUMENTS, readDocument } from './documents.ts';
 
 const SHELL_BLOCK = /^ *```(?:sh|bash|zsh|shell|console)\n([\s\S]*?)^ *```/gm;
 /** On these pages, comment lines name the server to use. Their shared setup enables comments in zsh. */

@@ -2,7 +2,7 @@
 // its own commands, where a TypeError would hide the real error.
 import { transformSync } from 'esbuild';
 import { expect, test, vi } from 'vitest';
-import { fragmentOf, readDocument } from './documents.js';
+import { fragmentOf, readDocument } from './documents.ts';
 
 type Hook = (done?: () => void) => Promise<void> | undefined;
 

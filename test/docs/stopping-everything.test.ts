@@ -1,7 +1,7 @@
 // Follows "Stopping everything at once" in shutdown.md.
 import { describe, expect, test } from 'vitest';
-import { iso } from '../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, type Job, KINDS, type Service } from '../support/schedules/service.js';
+import { iso } from '../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, type Job, KINDS, type Service } from '../support/schedules/service.ts';
 
 /** Ignores its signal, and is shorter than `handoverMs`. */
 const job: Job = (_, instance) => instance.work(500);

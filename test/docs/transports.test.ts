@@ -11,13 +11,13 @@ import express from 'express';
 import * as raftbeat from 'raftbeat';
 import { transportContract } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { cleanups } from '../support/cleanups.js';
-import { testContract } from '../support/contract-tests.js';
-import { freeAddresses } from '../support/ports.js';
-import { forbidUnhandledRejections, settle } from '../support/promises.js';
-import { slowTest } from '../support/sweeps.js';
-import { DOCUMENTS, fragmentOf, ROOT, recipesOf } from './documents.js';
-import { Workspace } from './workspace.js';
+import { cleanups } from '../support/cleanups.ts';
+import { testContract } from '../support/contract-tests.ts';
+import { freeAddresses } from '../support/ports.ts';
+import { forbidUnhandledRejections, settle } from '../support/promises.ts';
+import { slowTest } from '../support/sweeps.ts';
+import { DOCUMENTS, fragmentOf, ROOT, recipesOf } from './documents.ts';
+import { Workspace } from './workspace.ts';
 
 forbidUnhandledRejections();
 

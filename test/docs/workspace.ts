@@ -1,9 +1,9 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
-import { freeAddresses } from '../support/ports.js';
-import { Run } from '../support/runs.js';
-import { ROOT, type Snippet } from './documents.js';
+import { freeAddresses } from '../support/ports.ts';
+import { Run } from '../support/runs.ts';
+import { ROOT, type Snippet } from './documents.ts';
 
 /** Workspaces are created inside the package, so that an import of `raftbeat` resolves to its build. */
 const PARENT = join(ROOT, 'test/docs/.snippets');

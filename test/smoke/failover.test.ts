@@ -1,9 +1,9 @@
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { cleanups } from '../support/cleanups.js';
-import { freeAddresses } from '../support/ports.js';
-import { Run, until } from '../support/runs.js';
-import { makeDirectory } from '../support/temp-directory.js';
+import { cleanups } from '../support/cleanups.ts';
+import { freeAddresses } from '../support/ports.ts';
+import { Run, until } from '../support/runs.ts';
+import { makeDirectory } from '../support/temp-directory.ts';
 
 const INSTANCE = fileURLToPath(new URL('instance.mjs', import.meta.url));
 

@@ -1,6 +1,6 @@
 import { formatReport, simulate } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { sweep } from '../support/sweeps.js';
+import { sweep } from '../support/sweeps.ts';
 
 test.each(
   sweep<[string, object]>([

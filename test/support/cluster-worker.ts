@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import type { Run } from './runs.js';
+import type { Run } from './runs.ts';
 
 /** A program that runs the program in its arguments as a worker of `node:cluster`. */
 export const PRIMARY: string = fileURLToPath(new URL('cluster-primary.mjs', import.meta.url));

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { reportSkip } from './skips.js';
+import { reportSkip } from './skips.ts';
 
 /** Root starts PostgreSQL as another user, who cannot read root's home directory. */
 const CACHE = join(process.getuid?.() === 0 ? '/var/cache' : join(homedir(), '.cache'), 'raftbeat/conda');

@@ -1,6 +1,6 @@
 import { test } from 'vitest';
-import type { ContractCase } from '../../src/testing/contract.js';
-import { expectToPass } from './expect-to-pass.js';
+import type { ContractCase } from '../../src/testing/contract.ts';
+import { expectToPass } from './expect-to-pass.ts';
 
 /** Registers each contract case as a test. A case that does not apply is reported as skipped. */
 export function testContract(cases: readonly ContractCase[], { concurrent = false } = {}): void {

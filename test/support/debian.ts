@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { reportSkip } from './skips.js';
+import { reportSkip } from './skips.ts';
 
 /**
  * Returns whether a program is available. If the program is missing and `CI` is set, installs its Debian

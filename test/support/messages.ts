@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { type PeerSnapshot, RaftError, type RaftRequest } from 'raftbeat';
 import { expect } from 'vitest';
-import type { GroupRequest } from '../../src/core/messages.js';
+import type { GroupRequest } from '../../src/core/messages.ts';
 
 const MAX_MS = 2 ** 31 - 1;
 

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { reportSkip } from './skips.js';
+import { reportSkip } from './skips.ts';
 
 /** Returns whether this process may create the namespaces. If not, reports that `tests` are skipped. */
 export function canUnshare(tests: string, ...namespaces: readonly ('--mount' | '--net')[]): boolean {

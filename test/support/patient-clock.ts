@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from 'raftbeat';
-import { cleanups } from './cleanups.js';
+import { cleanups } from './cleanups.ts';
 
 /** The size of each clock step. */
 const STEP_MS = 10;

@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { NPM_ENV } from './extra-certificates.js';
-import { reportSkip } from './skips.js';
+import { NPM_ENV } from './extra-certificates.ts';
+import { reportSkip } from './skips.ts';
 
 const PREFIX = fileURLToPath(new URL('../../node_modules/.cache/raftbeat/pm2', import.meta.url));
 export const PM2: string = join(PREFIX, 'node_modules/pm2/bin/pm2');

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, vi } from 'vitest';
-import { cleanups } from './cleanups.js';
+import { cleanups } from './cleanups.ts';
 
 // The hook is registered here because this file runs for each test file, whereas a helper module loads once
 // per worker.

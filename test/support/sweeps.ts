@@ -1,7 +1,7 @@
 // Seed loops and exhaustive sweeps are too slow for `npm test`, which runs one case of each. The `sweeps` part
 // of `npm run verify` sets `SWEEPS=all`, and runs every test file that imports this module, even indirectly.
 import { test } from 'vitest';
-import { seedCount } from './brief.js';
+import { seedCount } from './brief.ts';
 
 /** Whether this is the `sweeps` part. */
 export const RUNS_ALL: boolean = process.env['SWEEPS'] === 'all';

@@ -2,7 +2,7 @@ import { type ChildProcess, type ForkOptions, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { endWithParent } from './parent.js';
+import { endWithParent } from './parent.ts';
 
 /** How long a process may take to exit, in ms. It may have to write a profiler's output first. */
 const EXIT_TIMEOUT_MS = 5_000;

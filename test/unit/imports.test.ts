@@ -11,7 +11,7 @@ const imports = new Map(
     .map((file) => file.replaceAll(sep, '/'))
     .map((file) => {
       const found = readFileSync(new URL(file, source), 'utf8').matchAll(
-        /(?:from|import\(?) ?'(\.[^']+)\.js'/g,
+        /(?:from|import\(?) ?'(\.[^']+)\.ts'/g,
       );
       return [file, [...found].map(([, to]) => `${posix.join(posix.dirname(file), to as string)}.ts`)];
     }),

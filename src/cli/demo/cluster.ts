@@ -7,9 +7,9 @@ import { join, resolve } from 'node:path';
 import { env } from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import type { PeerState } from '../../core/peer.js';
-import { type Injection, Ledger } from './ledger.js';
-import { exitedBy, resume } from './signals.js';
+import type { PeerState } from '../../core/peer.ts';
+import { type Injection, Ledger } from './ledger.ts';
+import { exitedBy, resume } from './signals.ts';
 
 const PEER = fileURLToPath(new URL('demo/peer.js', import.meta.url));
 const TIMEOUT_MS = 30_000;

@@ -3,12 +3,12 @@
  * or writes.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { RaftNode } from '../../node/node.js';
-import { FileStore } from '../../stores/file/file.js';
-import { HttpTransport } from '../../transports/http/http.js';
-import type { Message } from './cluster.js';
-import type { Injection } from './ledger.js';
-import { raise } from './signals.js';
+import { RaftNode } from '../../node/node.ts';
+import { FileStore } from '../../stores/file/file.ts';
+import { HttpTransport } from '../../transports/http/http.ts';
+import type { Message } from './cluster.ts';
+import type { Injection } from './ledger.ts';
+import { raise } from './signals.ts';
 
 const STEP_MS = 100;
 /**

@@ -1,6 +1,6 @@
 import { styleText } from 'node:util';
-import type { DemoCluster, Member } from './cluster.js';
-import type { Step } from './ledger.js';
+import type { DemoCluster, Member } from './cluster.ts';
+import type { Step } from './ledger.ts';
 
 const HEAD = `${'ip'.padEnd(17)}${'state'.padEnd(11)}steps: ■ done, □ running, × killed or rejected`;
 const STEPS_AT = 30;

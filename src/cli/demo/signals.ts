@@ -4,8 +4,8 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
-import { detached } from '../../runtime/process/async-context.js';
-import type { Injection } from './ledger.js';
+import { detached } from '../../runtime/process/async-context.ts';
+import type { Injection } from './ledger.ts';
 
 export const EMULATES_SIGNALS: boolean = process.platform === 'win32';
 const POLL_MS = 10;

@@ -1,16 +1,16 @@
 // Talks to a `dashboard()` handler, or to the status page of a node.
-import { checkOption, RaftError } from '../../core/errors.js';
-import { asksForToken } from '../../observe/dashboard/challenge.js';
-import { isSendableToken, MIN_TOKEN_LENGTH } from '../../observe/dashboard/token.js';
-import { type HttpIncoming, RawHttpClient } from '../../transports/http/client.js';
-import { mediaType } from '../../transports/http/wire.js';
-import { isLoopback } from '../../transports/shared/endpoint.js';
-import { tryParseJson } from '../../wire/parse-json.js';
-import type { SchedulesRequest } from '../../wire/schedules.js';
-import { type Address, readAddress, redactUrl } from '../address.js';
-import { httpOptions, httpsAdviceFor, withTimeout } from '../client.js';
-import type { ClientOptions } from '../options.js';
-import { errorIn, lostReply } from './replies.js';
+import { checkOption, RaftError } from '../../core/errors.ts';
+import { asksForToken } from '../../observe/dashboard/challenge.ts';
+import { isSendableToken, MIN_TOKEN_LENGTH } from '../../observe/dashboard/token.ts';
+import { type HttpIncoming, RawHttpClient } from '../../transports/http/client.ts';
+import { mediaType } from '../../transports/http/wire.ts';
+import { isLoopback } from '../../transports/shared/endpoint.ts';
+import { tryParseJson } from '../../wire/parse-json.ts';
+import type { SchedulesRequest } from '../../wire/schedules.ts';
+import { type Address, readAddress, redactUrl } from '../address.ts';
+import { httpOptions, httpsAdviceFor, withTimeout } from '../client.ts';
+import type { ClientOptions } from '../options.ts';
+import { errorIn, lostReply } from './replies.ts';
 
 const SIGN_IN_ADVICE =
   'pass valid credentials with --header "Authorization: Basic ..." or --header "Cookie: ..."';

@@ -1,6 +1,6 @@
 // Formats the output of `raftbeat schedules`. Names and errors come from the application, so all of it is sanitized.
 
-import { sanitize, UNPRINTABLE } from '../../runtime/reporting/printable.js';
+import { sanitize, UNPRINTABLE } from '../../runtime/reporting/printable.ts';
 import {
   cancelingAttemptOf,
   cancelStateOf,
@@ -12,13 +12,13 @@ import {
   runningAttemptOf,
   sequelOf,
   troubledRunsOf,
-} from '../../wire/attempts.js';
-import type { JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
-import { describeRecentLoss } from '../../wire/recent-loss.js';
-import { type ActionReply, MAX_LISTED_JOBS, type ScheduleReport } from '../../wire/schedules.js';
-import { describeUnreadable } from '../../wire/unreadable.js';
-import { tableOf } from '../table.js';
-import type { Report } from './replies.js';
+} from '../../wire/attempts.ts';
+import type { JobFault, ScheduleAttempt } from '../../wire/metrics-reply.ts';
+import { describeRecentLoss } from '../../wire/recent-loss.ts';
+import { type ActionReply, MAX_LISTED_JOBS, type ScheduleReport } from '../../wire/schedules.ts';
+import { describeUnreadable } from '../../wire/unreadable.ts';
+import { tableOf } from '../table.ts';
+import type { Report } from './replies.ts';
 
 /** `JSON.stringify` escapes only some of the characters that a terminal acts on. */
 export function jsonOf(value: object): string {

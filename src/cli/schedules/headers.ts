@@ -1,6 +1,6 @@
 // Reads `--header`. A header may hold a password, so no error quotes it.
-import { usageError } from '../command.js';
-import { read } from '../options.js';
+import { usageError } from '../command.ts';
+import { read } from '../options.ts';
 
 const HEADER = /^([\w!#$%&'*+.^`|~-]+):[ \t]*([!-~][\t -~]*)$/;
 

@@ -1,14 +1,14 @@
 // Sends the signed `schedules` command to a node or host.
-import type { RaftError } from '../../core/errors.js';
-import { HttpClient } from '../../transports/http/client.js';
-import { settingsOf } from '../../transports/http/options.js';
-import { replyFields } from '../../wire/error-reply.js';
-import { isReplayRejection } from '../../wire/phrases.js';
-import type { SchedulesRequest } from '../../wire/schedules.js';
-import { type Address, readAddress } from '../address.js';
-import { fetchState, httpOptions, withTimeout } from '../client.js';
-import type { ClientOptions } from '../options.js';
-import { errorIn, lostReply, withAdvice } from './replies.js';
+import type { RaftError } from '../../core/errors.ts';
+import { HttpClient } from '../../transports/http/client.ts';
+import { settingsOf } from '../../transports/http/options.ts';
+import { replyFields } from '../../wire/error-reply.ts';
+import { isReplayRejection } from '../../wire/phrases.ts';
+import type { SchedulesRequest } from '../../wire/schedules.ts';
+import { type Address, readAddress } from '../address.ts';
+import { fetchState, httpOptions, withTimeout } from '../client.ts';
+import type { ClientOptions } from '../options.ts';
+import { errorIn, lostReply, withAdvice } from './replies.ts';
 
 /** Returns the undecoded reply. @throws RaftError if the command fails */
 export async function askNode(

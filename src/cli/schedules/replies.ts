@@ -1,7 +1,7 @@
 // Validates the replies to `raftbeat schedules`, and explains its failures.
-import { RaftError, type RaftErrorCode } from '../../core/errors.js';
-import { Fields } from '../../wire/fields.js';
-import type { ActionReply, JobsReport, ScheduleAction, SchedulesRequest } from '../../wire/schedules.js';
+import { RaftError, type RaftErrorCode } from '../../core/errors.ts';
+import { Fields } from '../../wire/fields.ts';
+import type { ActionReply, JobsReport, ScheduleAction, SchedulesRequest } from '../../wire/schedules.ts';
 
 /** A report without the metrics, which `raftbeat state` covers. */
 export type Report = Omit<JobsReport, 'metrics'>;

@@ -1,5 +1,5 @@
-import type { PeerReply } from '../messages.js';
-import type { Timing } from '../timing.js';
+import type { PeerReply } from '../messages.ts';
+import type { Timing } from '../timing.ts';
 
 /** A voter that a new cluster is waiting for. */
 export interface AwaitedVoter {

@@ -1,16 +1,16 @@
-import { campaignAfter, scheduleCampaign } from '../election-timer.js';
-import type { PeerReply } from '../messages.js';
-import { refusal } from '../outgoing.js';
-import type { StoredState } from '../outputs.js';
-import type { PeerSnapshot } from '../peer.js';
-import type { RaftPeerSet } from '../peer-set.js';
-import { save } from '../persistence.js';
-import type { StoreIdentity } from '../registry/messages.js';
-import type { Registry } from '../registry/registry.js';
-import type { Core } from '../state.js';
-import { enterTermWithUsedVote } from '../term.js';
-import { type AwaitedVoter, Founding } from './founding.js';
-import { drawProcessId, isFoundingRecord, Rejoin, type RejoinRules } from './rejoin.js';
+import { campaignAfter, scheduleCampaign } from '../election-timer.ts';
+import type { PeerReply } from '../messages.ts';
+import { refusal } from '../outgoing.ts';
+import type { StoredState } from '../outputs.ts';
+import type { PeerSnapshot } from '../peer.ts';
+import type { RaftPeerSet } from '../peer-set.ts';
+import { save } from '../persistence.ts';
+import type { StoreIdentity } from '../registry/messages.ts';
+import type { Registry } from '../registry/registry.ts';
+import type { Core } from '../state.ts';
+import { enterTermWithUsedVote } from '../term.ts';
+import { type AwaitedVoter, Founding } from './founding.ts';
+import { drawProcessId, isFoundingRecord, Rejoin, type RejoinRules } from './rejoin.ts';
 
 // This file holds the transitions of the joining state machine, which README.md draws. Only this folder
 // assigns the joining state.

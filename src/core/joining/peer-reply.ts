@@ -1,7 +1,7 @@
-import type { PeerReply } from '../messages.js';
-import { snapshot } from '../outgoing.js';
-import type { Core } from '../state.js';
-import { storeIdentity } from './joining.js';
+import type { PeerReply } from '../messages.ts';
+import { snapshot } from '../outgoing.ts';
+import type { Core } from '../state.ts';
+import { storeIdentity } from './joining.ts';
 
 /**
  * Builds the reply to a peer that asks for this node's state.

@@ -1,5 +1,5 @@
-import type { StoredMember } from '../registry/members.js';
-import type { Applicant } from '../registry/progress.js';
+import type { StoredMember } from '../registry/members.ts';
+import type { Applicant } from '../registry/progress.ts';
 
 /** A leader's decisions about restoring the vote of a node that lost its store (section 4, readmission). */
 export class Readmission {

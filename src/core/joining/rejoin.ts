@@ -1,8 +1,8 @@
-import type { PeerReply } from '../messages.js';
-import type { PeerSnapshot } from '../peer.js';
-import type { RaftPeerSet } from '../peer-set.js';
-import type { Timing } from '../timing.js';
-import type { AwaitedVoter } from './founding.js';
+import type { PeerReply } from '../messages.ts';
+import type { PeerSnapshot } from '../peer.ts';
+import type { RaftPeerSet } from '../peer-set.ts';
+import type { Timing } from '../timing.ts';
+import type { AwaitedVoter } from './founding.ts';
 
 export interface RejoinRules {
   readonly peers: RaftPeerSet;

@@ -1,7 +1,7 @@
-import { RaftError } from '../errors.js';
-import type { Beat } from '../messages.js';
-import type { RaftPeerSet } from '../peer-set.js';
-import type { SoleFounder } from './sole-founder.js';
+import { RaftError } from '../errors.ts';
+import type { Beat } from '../messages.ts';
+import type { RaftPeerSet } from '../peer-set.ts';
+import type { SoleFounder } from './sole-founder.ts';
 
 /** What the core knows about the receiver of a heartbeat. */
 export interface ReceiverStatus {

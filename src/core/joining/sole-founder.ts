@@ -1,7 +1,7 @@
-import { isSameNodeId } from '../node-id.js';
-import type { Datums } from '../registry/datums.js';
-import { boundStore, decodeMembers, type StoredMember, UNKNOWN_FOUNDING } from '../registry/members.js';
-import type { Founder } from '../registry/messages.js';
+import { isSameNodeId } from '../node-id.ts';
+import type { Datums } from '../registry/datums.ts';
+import { boundStore, decodeMembers, type StoredMember, UNKNOWN_FOUNDING } from '../registry/members.ts';
+import type { Founder } from '../registry/messages.ts';
 
 /**
  * A term at or above this value marks a recovered store. `recover` sets the term to the Unix time in

@@ -1,7 +1,7 @@
-import { findMember } from '../node-id.js';
-import type { Datums } from '../registry/datums.js';
-import { boundStore, type StoredMember } from '../registry/members.js';
-import type { StoreIdentity } from '../registry/messages.js';
+import { findMember } from '../node-id.ts';
+import type { Datums } from '../registry/datums.ts';
+import { boundStore, type StoredMember } from '../registry/members.ts';
+import type { StoreIdentity } from '../registry/messages.ts';
 
 /**
  * The store id that a node has until the member list assigns a store id to that node. For example, the

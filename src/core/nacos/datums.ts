@@ -1,10 +1,10 @@
-import { RaftError, type RaftErrorCode } from '../errors.js';
-import type { Beat, DatumKey, RaftRequest } from '../messages.js';
-import type { PeerSnapshot } from '../peer.js';
-import type { RaftPeerSet } from '../peer-set.js';
-import type { Elections } from '../state.js';
-import { raiseTerm } from '../term.js';
-import { NACOS_ELECTIONS } from './elections.js';
+import { RaftError, type RaftErrorCode } from '../errors.ts';
+import type { Beat, DatumKey, RaftRequest } from '../messages.ts';
+import type { PeerSnapshot } from '../peer.ts';
+import type { RaftPeerSet } from '../peer-set.ts';
+import type { Elections } from '../state.ts';
+import { raiseTerm } from '../term.ts';
+import { NACOS_ELECTIONS } from './elections.ts';
 import {
   batchesOf,
   briefKey,
@@ -14,7 +14,7 @@ import {
   isServiceMetaKey,
   keyToRemove,
   SWITCHES_KEY,
-} from './keys.js';
+} from './keys.ts';
 import type {
   NacosCommit,
   NacosDatum,
@@ -22,10 +22,10 @@ import type {
   NacosDelete,
   NacosGet,
   NacosValue,
-} from './messages.js';
-import { MissingDatums } from './missing-datums.js';
-import { completeService } from './services.js';
-import { checkPublish, isTrue } from './values.js';
+} from './messages.ts';
+import { MissingDatums } from './missing-datums.ts';
+import { completeService } from './services.ts';
+import { checkPublish, isTrue } from './values.ts';
 
 /** Each publish adds this much to the term. */
 const TERM_STEP = 100;

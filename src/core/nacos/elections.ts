@@ -1,11 +1,11 @@
-import { campaign } from '../candidate.js';
-import { campaignAfter, postponeElection } from '../election-timer.js';
-import { beat } from '../leader.js';
-import type { Beat, Vote, VoteReply } from '../messages.js';
-import type { Core, Elections } from '../state.js';
-import { castUnusedVote, castVote, enterTerm } from '../term.js';
-import { grant, voteReply } from '../voter.js';
-import { mayLead } from '../voting-rights.js';
+import { campaign } from '../candidate.ts';
+import { campaignAfter, postponeElection } from '../election-timer.ts';
+import { beat } from '../leader.ts';
+import type { Beat, Vote, VoteReply } from '../messages.ts';
+import type { Core, Elections } from '../state.ts';
+import { castUnusedVote, castVote, enterTerm } from '../term.ts';
+import { grant, voteReply } from '../voter.ts';
+import { mayLead } from '../voting-rights.ts';
 
 /**
  * The election rules of Nacos (section 1): a heartbeat timer and an election timer, with no leases or

@@ -1,4 +1,4 @@
-import type { PeerSnapshot } from '../peer.js';
+import type { PeerSnapshot } from '../peer.ts';
 
 /** A Nacos value: a JSON object with service metadata or an instance list. */
 export type NacosValue = Readonly<Record<string, unknown>>;

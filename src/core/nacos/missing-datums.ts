@@ -1,4 +1,4 @@
-import type { DatumKey } from '../messages.js';
+import type { DatumKey } from '../messages.ts';
 
 interface Missing {
   /** The newest timestamp that a leader has announced. */

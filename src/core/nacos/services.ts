@@ -3,9 +3,9 @@
  * the instances of every cluster that the value's `clusterMap` omits. Even a value that Nacos stored can omit
  * some, because a server does not store the clusters that it creates for registrations.
  */
-import { RaftError } from '../errors.js';
-import { parseServiceKey } from './keys.js';
-import type { NacosDatum, NacosValue } from './messages.js';
+import { RaftError } from '../errors.ts';
+import { parseServiceKey } from './keys.ts';
+import type { NacosDatum, NacosValue } from './messages.ts';
 
 const DEFAULT_NAMESPACE = 'public';
 const DEFAULT_CLUSTER = 'DEFAULT';

@@ -3,9 +3,9 @@
  * value fails to parse, the server discards the whole batch that it fetched. Without this validation, a write
  * of such a value could still succeed, because the raftbeat nodes alone may form a quorum.
  */
-import { RaftError } from '../errors.js';
-import { fitsUrl, isInstanceListKey, isKnownKey } from './keys.js';
-import type { NacosValue } from './messages.js';
+import { RaftError } from '../errors.ts';
+import { fitsUrl, isInstanceListKey, isKnownKey } from './keys.ts';
+import type { NacosValue } from './messages.ts';
 
 /** Validates `value`. If the value is invalid, throws a `BAD_REQUEST` error whose message includes `path`. */
 type Check = (value: unknown, path: string) => void;

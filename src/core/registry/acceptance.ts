@@ -1,7 +1,7 @@
-import { assert } from '../errors.js';
-import { type Revision, sameRevision } from '../revision.js';
-import type { Datums } from './datums.js';
-import type { BeatData } from './messages.js';
+import { assert } from '../errors.ts';
+import { type Revision, sameRevision } from '../revision.ts';
+import type { Datums } from './datums.ts';
+import type { BeatData } from './messages.ts';
 
 /**
  * Appends the leader's batches to a follower's log. If a batch conflicts with the log, the log is first

@@ -1,10 +1,10 @@
-import { countFitting } from '../message-size.js';
-import type { RaftRequest } from '../messages.js';
-import { type Revision, sameRevision } from '../revision.js';
-import type { Base, StoredDatum } from './datum.js';
-import { type Datums, wireSizeOf } from './datums.js';
-import { REGISTRY_LIMITS } from './limits.js';
-import type { DatumsReply, KeysReply, ListedKey } from './messages.js';
+import { countFitting } from '../message-size.ts';
+import type { RaftRequest } from '../messages.ts';
+import { type Revision, sameRevision } from '../revision.ts';
+import type { Base, StoredDatum } from './datum.ts';
+import { type Datums, wireSizeOf } from './datums.ts';
+import { REGISTRY_LIMITS } from './limits.ts';
+import type { DatumsReply, KeysReply, ListedKey } from './messages.ts';
 
 /** The number of values in the first request. Later requests adapt to how many values fit in a reply. */
 const FIRST_BATCH = 50;

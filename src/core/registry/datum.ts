@@ -1,4 +1,4 @@
-import type { Revision } from '../revision.js';
+import type { Revision } from '../revision.ts';
 
 /** A committed key-value pair, in its storage and wire format. */
 export interface StoredDatum {

@@ -1,7 +1,7 @@
-import { assert } from '../errors.js';
-import { wireLength } from '../message-size.js';
-import { findMember } from '../node-id.js';
-import { NO_REVISION, type Revision, sameRevision } from '../revision.js';
+import { assert } from '../errors.ts';
+import { wireLength } from '../message-size.ts';
+import { findMember } from '../node-id.ts';
+import { NO_REVISION, type Revision, sameRevision } from '../revision.ts';
 import {
   type Base,
   type Batch,
@@ -11,9 +11,9 @@ import {
   type Op,
   type StoredData,
   type StoredDatum,
-} from './datum.js';
-import { decodeMembers, encodeMembers, MEMBERS_KEY, type StoredMember } from './members.js';
-import { Snapshot } from './snapshot.js';
+} from './datum.ts';
+import { decodeMembers, encodeMembers, MEMBERS_KEY, type StoredMember } from './members.ts';
+import { Snapshot } from './snapshot.ts';
 
 /** A change to one key, caused by a commit or a catch-up. */
 export interface DatumChange {

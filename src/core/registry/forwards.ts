@@ -1,6 +1,6 @@
-import { RaftError } from '../errors.js';
-import type { AnswerOutput } from '../outputs.js';
-import type { Forwarded } from './writes.js';
+import { RaftError } from '../errors.ts';
+import type { AnswerOutput } from '../outputs.ts';
+import type { Forwarded } from './writes.ts';
 
 const MAX_REMEMBERED = 10_000;
 

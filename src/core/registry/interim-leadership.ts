@@ -1,11 +1,11 @@
-import type { RaftErrorCode } from '../errors.js';
-import type { BeatReply, VoteReply } from '../messages.js';
-import type { RaftPeerSet } from '../peer-set.js';
-import type { Timing } from '../timing.js';
-import type { Datums } from './datums.js';
-import { canLead } from './members.js';
-import { isRejection } from './progress.js';
-import type { Replication } from './replication.js';
+import type { RaftErrorCode } from '../errors.ts';
+import type { BeatReply, VoteReply } from '../messages.ts';
+import type { RaftPeerSet } from '../peer-set.ts';
+import type { Timing } from '../timing.ts';
+import type { Datums } from './datums.ts';
+import { canLead } from './members.ts';
+import { isRejection } from './progress.ts';
+import type { Replication } from './replication.ts';
 
 /** For how many election timeouts a successor counts as running after its last response. */
 const RESPONSE_TIMEOUTS = 2;

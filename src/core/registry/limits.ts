@@ -1,7 +1,7 @@
-import { RaftError } from '../errors.js';
-import { type Datums, sizeOfOp } from './datums.js';
-import { RESERVED_PREFIX } from './members.js';
-import type { Write } from './writes.js';
+import { RaftError } from '../errors.ts';
+import { type Datums, sizeOfOp } from './datums.ts';
+import { RESERVED_PREFIX } from './members.ts';
+import type { Write } from './writes.ts';
 
 /** Registry size limits, in characters. Ki is 1,024, and Mi is 1,048,576. */
 export interface RegistryLimits {

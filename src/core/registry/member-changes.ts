@@ -1,10 +1,10 @@
-import { RaftError } from '../errors.js';
-import type { Readmission } from '../joining/readmission.js';
-import type { StoreBinding } from '../joining/store-binding.js';
-import { findMember } from '../node-id.js';
-import type { RaftPeerSet } from '../peer-set.js';
-import type { Datums } from './datums.js';
-import type { Forwards } from './forwards.js';
+import { RaftError } from '../errors.ts';
+import type { Readmission } from '../joining/readmission.ts';
+import type { StoreBinding } from '../joining/store-binding.ts';
+import { findMember } from '../node-id.ts';
+import type { RaftPeerSet } from '../peer-set.ts';
+import type { Datums } from './datums.ts';
+import type { Forwards } from './forwards.ts';
 import {
   boundStore,
   canLead,
@@ -13,9 +13,9 @@ import {
   MEMBERS_KEY,
   type MemberChange,
   type StoredMember,
-} from './members.js';
-import type { Replication } from './replication.js';
-import { type MembersWrite, noLeader, type Writes } from './writes.js';
+} from './members.ts';
+import type { Replication } from './replication.ts';
+import { type MembersWrite, noLeader, type Writes } from './writes.ts';
 
 /**
  * How many committed batches a node may lack and still be promoted or readmitted as a voter. Uncommitted

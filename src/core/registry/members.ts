@@ -1,6 +1,6 @@
-import { RaftError } from '../errors.js';
-import type { Member } from '../membership.js';
-import { findMember } from '../node-id.js';
+import { RaftError } from '../errors.ts';
+import type { Member } from '../membership.ts';
+import { findMember } from '../node-id.ts';
 
 /** The prefix of keys reserved for raftbeat. */
 export const RESERVED_PREFIX: string = 'raftbeat:';

@@ -1,7 +1,7 @@
-import type { ErrorReply } from '../errors.js';
-import type { Revision } from '../revision.js';
-import type { Batch, StoredDatum } from './datum.js';
-import type { MemberChange } from './members.js';
+import type { ErrorReply } from '../errors.ts';
+import type { Revision } from '../revision.ts';
+import type { Batch, StoredDatum } from './datum.ts';
+import type { MemberChange } from './members.ts';
 
 /**
  * Identifies the store that a reply comes from (section 4, readmission). Only nodes with a registry send

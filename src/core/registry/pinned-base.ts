@@ -1,10 +1,10 @@
-import { RaftError } from '../errors.js';
-import { type Revision, sameRevision } from '../revision.js';
-import type { StoredDatum } from './datum.js';
-import { type Datums, wireSizeOf } from './datums.js';
-import type { DatumsReply, KeysReply, ListedKey } from './messages.js';
-import type { Snapshot } from './snapshot.js';
-import type { RegistryProgress } from './state.js';
+import { RaftError } from '../errors.ts';
+import { type Revision, sameRevision } from '../revision.ts';
+import type { StoredDatum } from './datum.ts';
+import { type Datums, wireSizeOf } from './datums.ts';
+import type { DatumsReply, KeysReply, ListedKey } from './messages.ts';
+import type { Snapshot } from './snapshot.ts';
+import type { RegistryProgress } from './state.ts';
 
 /** The maximum number of keys per page. */
 const KEYS_PAGE = 4_000;

@@ -1,4 +1,4 @@
-import type { RaftErrorCode } from '../errors.js';
+import type { RaftErrorCode } from '../errors.ts';
 
 /** What a leader knows about one follower in the current term. Only `Replication` changes it. */
 export interface Progress {

@@ -1,9 +1,9 @@
-import type { RaftErrorCode } from '../errors.js';
-import { NO_REVISION, type Revision } from '../revision.js';
-import type { Timing } from '../timing.js';
-import type { Datums } from './datums.js';
-import type { BeatData, BeatDataReply } from './messages.js';
-import { isRejection, type Progress } from './progress.js';
+import type { RaftErrorCode } from '../errors.ts';
+import { NO_REVISION, type Revision } from '../revision.ts';
+import type { Timing } from '../timing.ts';
+import type { Datums } from './datums.ts';
+import type { BeatData, BeatDataReply } from './messages.ts';
+import { isRejection, type Progress } from './progress.ts';
 
 type ReplicationTiming = Pick<Timing, 'heartbeatMs' | 'requestTimeoutMs'>;
 

@@ -1,6 +1,6 @@
-import { assert } from '../errors.js';
-import type { Revision } from '../revision.js';
-import type { StoredDatum } from './datum.js';
+import { assert } from '../errors.ts';
+import type { Revision } from '../revision.ts';
+import type { StoredDatum } from './datum.ts';
 
 /**
  * A copy-on-write view of a changing map; copying a large map outright would block the event loop. Call

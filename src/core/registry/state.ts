@@ -1,9 +1,9 @@
-import type { AnswerOutput } from '../outputs.js';
-import type { CatchUp } from './catch-up.js';
-import type { StoredDatum } from './datum.js';
-import type { Progress } from './progress.js';
-import type { Snapshot } from './snapshot.js';
-import type { Waiting } from './writes.js';
+import type { AnswerOutput } from '../outputs.ts';
+import type { CatchUp } from './catch-up.ts';
+import type { StoredDatum } from './datum.ts';
+import type { Progress } from './progress.ts';
+import type { Snapshot } from './snapshot.ts';
+import type { Waiting } from './writes.ts';
 
 export interface RegistryProgress {
   // ---- Volatile, leader only

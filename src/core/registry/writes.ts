@@ -1,10 +1,10 @@
-import { RaftError } from '../errors.js';
-import type { AnswerOutput } from '../outputs.js';
-import type { Revision } from '../revision.js';
-import type { Op } from './datum.js';
-import { type Datums, wireSizeOf } from './datums.js';
-import type { MemberChange } from './members.js';
-import type { ForwardedWrite, WriteReply, WritesRequest } from './messages.js';
+import { RaftError } from '../errors.ts';
+import type { AnswerOutput } from '../outputs.ts';
+import type { Revision } from '../revision.ts';
+import type { Op } from './datum.ts';
+import { type Datums, wireSizeOf } from './datums.ts';
+import type { MemberChange } from './members.ts';
+import type { ForwardedWrite, WriteReply, WritesRequest } from './messages.ts';
 
 /** A write passed to `RaftCore.write`. */
 export interface Write {

@@ -1,14 +1,14 @@
-import { RaftError, textOf } from '../../core/errors.js';
-import { noteFailure } from '../../core/leader.js';
-import type { Beats } from '../../core/messages.js';
-import { SeenHeartbeats } from '../../runtime/driving/seen-heartbeats.js';
-import { checkEcho } from '../../wire/error-reply.js';
-import { decodeBeatsReply } from '../../wire/groups.js';
-import { messageCapacity } from '../../wire/limits.js';
-import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
-import type { GroupDriver, RunningHost } from '../group-driver.js';
-import { RemoteFollower } from './remote-follower.js';
-import { RemoteLeader } from './remote-leader.js';
+import { RaftError, textOf } from '../../core/errors.ts';
+import { noteFailure } from '../../core/leader.ts';
+import type { Beats } from '../../core/messages.ts';
+import { SeenHeartbeats } from '../../runtime/driving/seen-heartbeats.ts';
+import { checkEcho } from '../../wire/error-reply.ts';
+import { decodeBeatsReply } from '../../wire/groups.ts';
+import { messageCapacity } from '../../wire/limits.ts';
+import type { BeatsReply, RefusedBeat } from '../../wire/replies.ts';
+import type { GroupDriver, RunningHost } from '../group-driver.ts';
+import { RemoteFollower } from './remote-follower.ts';
+import { RemoteLeader } from './remote-leader.ts';
 
 /**
  * How many groups the host delivers an incoming heartbeat to before it yields to I/O. The host replies only

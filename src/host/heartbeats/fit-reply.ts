@@ -1,5 +1,5 @@
-import { byteLength } from '../../wire/byte-length.js';
-import type { BeatsReply } from '../../wire/replies.js';
+import { byteLength } from '../../wire/byte-length.ts';
+import type { BeatsReply } from '../../wire/replies.ts';
 
 /** The room for a transport's own fields around a reply. */
 const ENVELOPE_BYTES = 256;

@@ -1,7 +1,7 @@
-import { promiseMs } from '../../core/promise.js';
-import type { GroupDriver, RunningHost } from '../group-driver.js';
-import type { RemoteFollower } from './remote-follower.js';
-import type { RemoteLeader } from './remote-leader.js';
+import { promiseMs } from '../../core/promise.ts';
+import type { GroupDriver, RunningHost } from '../group-driver.ts';
+import type { RemoteFollower } from './remote-follower.ts';
+import type { RemoteLeader } from './remote-leader.ts';
 
 /**
  * Tracks the groups that share one deadline per leader, instead of each having its own deadline in a heap.

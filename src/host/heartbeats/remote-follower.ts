@@ -1,8 +1,8 @@
-import { wireLength } from '../../core/message-size.js';
-import type { BeatReply, Beats, LedGroup } from '../../core/messages.js';
-import { MAX_FAULTY_GROUPS } from '../../wire/groups.js';
-import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
-import type { GroupDriver } from '../group-driver.js';
+import { wireLength } from '../../core/message-size.ts';
+import type { BeatReply, Beats, LedGroup } from '../../core/messages.ts';
+import { MAX_FAULTY_GROUPS } from '../../wire/groups.ts';
+import type { BeatsReply, RefusedBeat } from '../../wire/replies.ts';
+import type { GroupDriver } from '../group-driver.ts';
 
 /**
  * The maximum total size of the group changes in one heartbeat, in UTF-16 code units. Each change announces

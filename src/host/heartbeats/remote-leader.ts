@@ -1,5 +1,5 @@
-import type { Beat, Beats } from '../../core/messages.js';
-import { MAX_GROUPS } from '../../wire/groups.js';
+import type { Beat, Beats } from '../../core/messages.ts';
+import { MAX_GROUPS } from '../../wire/groups.ts';
 
 /**
  * What this host, as a follower, knows about a remote host: which groups the remote host leads, and its

@@ -1,6 +1,6 @@
-import type { NacosDatum, NacosValue } from '../../core/nacos/messages.js';
-import type { RejectionThrottle } from '../../runtime/rejection-throttle.js';
-import type { NacosRegistry } from './registry.js';
+import type { NacosDatum, NacosValue } from '../../core/nacos/messages.ts';
+import type { RejectionThrottle } from '../../runtime/rejection-throttle.ts';
+import type { NacosRegistry } from './registry.ts';
 
 /** A local change to a Nacos datum; `datum` is null for a removal. */
 export interface NacosChange {

@@ -1,14 +1,14 @@
-import type { RaftCore } from '../../core/core.js';
-import { RaftError } from '../../core/errors.js';
-import type { RaftRequest } from '../../core/messages.js';
-import { type NacosDatums, NO_RESPONSE } from '../../core/nacos/datums.js';
-import { parseServiceKey } from '../../core/nacos/keys.js';
-import type { NacosDatum, NacosPublish, NacosRemove, NacosValue } from '../../core/nacos/messages.js';
-import { checkNamespace, completeService } from '../../core/nacos/services.js';
-import { checkPublish } from '../../core/nacos/values.js';
-import type { NacosWrittenOutput } from '../../core/outputs.js';
-import type { Submit } from '../../runtime/driving/mailbox.js';
-import { decodeDoneReply, decodeNacosDatumsReply, decodePublish } from '../../wire/nacos.js';
+import type { RaftCore } from '../../core/core.ts';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import { type NacosDatums, NO_RESPONSE } from '../../core/nacos/datums.ts';
+import { parseServiceKey } from '../../core/nacos/keys.ts';
+import type { NacosDatum, NacosPublish, NacosRemove, NacosValue } from '../../core/nacos/messages.ts';
+import { checkNamespace, completeService } from '../../core/nacos/services.ts';
+import { checkPublish } from '../../core/nacos/values.ts';
+import type { NacosWrittenOutput } from '../../core/outputs.ts';
+import type { Submit } from '../../runtime/driving/mailbox.ts';
+import { decodeDoneReply, decodeNacosDatumsReply, decodePublish } from '../../wire/nacos.ts';
 
 const MAX_QUEUED = 1_000;
 

@@ -1,4 +1,4 @@
-import type { NacosDatum } from '../../core/nacos/messages.js';
+import type { NacosDatum } from '../../core/nacos/messages.ts';
 
 /**
  * Persists one node's datums with `rules: 'nacos'`.

@@ -1,19 +1,19 @@
-import { RaftError, shortText, textOf } from '../../core/errors.js';
-import { ORIGINAL_STORE } from '../../core/joining/store-binding.js';
-import { checkIp, checkMember } from '../../core/membership.js';
-import type { RegistryLimits } from '../../core/registry/limits.js';
-import type { MemberChange } from '../../core/registry/members.js';
-import type { WriteReply } from '../../core/registry/messages.js';
-import type { Revision } from '../../core/revision.js';
-import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
-import { byteLength } from '../../wire/byte-length.js';
-import { decodeReadReply, isUserKey, MAX_KEY_LENGTH, USER_KEY } from '../../wire/data.js';
-import { decodePeerReply } from '../../wire/decode.js';
-import { MESSAGE_FRAME_BYTES } from '../../wire/limits.js';
-import { isShort, tryParseJson } from '../../wire/parse-json.js';
-import type { NodeDriver } from '../driver.js';
-import { Forwarder, otherLeader } from './forwarder.js';
-import { type Datum, toDatum } from './watchers.js';
+import { RaftError, shortText, textOf } from '../../core/errors.ts';
+import { ORIGINAL_STORE } from '../../core/joining/store-binding.ts';
+import { checkIp, checkMember } from '../../core/membership.ts';
+import type { RegistryLimits } from '../../core/registry/limits.ts';
+import type { MemberChange } from '../../core/registry/members.ts';
+import type { WriteReply } from '../../core/registry/messages.ts';
+import type { Revision } from '../../core/revision.ts';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.ts';
+import { byteLength } from '../../wire/byte-length.ts';
+import { decodeReadReply, isUserKey, MAX_KEY_LENGTH, USER_KEY } from '../../wire/data.ts';
+import { decodePeerReply } from '../../wire/decode.ts';
+import { MESSAGE_FRAME_BYTES } from '../../wire/limits.ts';
+import { isShort, tryParseJson } from '../../wire/parse-json.ts';
+import type { NodeDriver } from '../driver.ts';
+import { Forwarder, otherLeader } from './forwarder.ts';
+import { type Datum, toDatum } from './watchers.ts';
 
 /** The overhead of a forwarded read or removal, excluding its key. */
 const KEY_FRAME_BYTES = 256;

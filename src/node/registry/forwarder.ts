@@ -1,15 +1,15 @@
-import { RaftError, type RaftErrorCode, textOf } from '../../core/errors.js';
-import { countFitting, wireLength } from '../../core/message-size.js';
-import type { RaftRequest } from '../../core/messages.js';
-import type { PeerSnapshot } from '../../core/peer.js';
-import type { MemberChange } from '../../core/registry/members.js';
-import type { ForwardedWrite, WriteReply } from '../../core/registry/messages.js';
-import { MAX_QUOTED_KEY, noLeader } from '../../core/registry/writes.js';
-import { notRunning } from '../../runtime/errors.js';
-import { decodeWriteReply, decodeWritesReply } from '../../wire/data.js';
-import { MAX_FORWARDED, messageCapacity } from '../../wire/limits.js';
-import { isReplayRejection } from '../../wire/phrases.js';
-import type { NodeDriver } from '../driver.js';
+import { RaftError, type RaftErrorCode, textOf } from '../../core/errors.ts';
+import { countFitting, wireLength } from '../../core/message-size.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import type { PeerSnapshot } from '../../core/peer.ts';
+import type { MemberChange } from '../../core/registry/members.ts';
+import type { ForwardedWrite, WriteReply } from '../../core/registry/messages.ts';
+import { MAX_QUOTED_KEY, noLeader } from '../../core/registry/writes.ts';
+import { notRunning } from '../../runtime/errors.ts';
+import { decodeWriteReply, decodeWritesReply } from '../../wire/data.ts';
+import { MAX_FORWARDED, messageCapacity } from '../../wire/limits.ts';
+import { isReplayRejection } from '../../wire/phrases.ts';
+import type { NodeDriver } from '../driver.ts';
 
 /** Up to two requests are pipelined, so the second can be sent while the reply to the first is in transit. */
 const MAX_IN_FLIGHT = 2;

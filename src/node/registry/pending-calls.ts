@@ -1,9 +1,9 @@
-import type { RaftCore } from '../../core/core.js';
-import { RaftError } from '../../core/errors.js';
-import type { AnswerOutput } from '../../core/outputs.js';
-import type { ReadReply, WriteReply } from '../../core/registry/messages.js';
-import { type MembersWrite, outcomeUnknown, type Write } from '../../core/registry/writes.js';
-import type { Submit } from '../../runtime/driving/mailbox.js';
+import type { RaftCore } from '../../core/core.ts';
+import { RaftError } from '../../core/errors.ts';
+import type { AnswerOutput } from '../../core/outputs.ts';
+import type { ReadReply, WriteReply } from '../../core/registry/messages.ts';
+import { type MembersWrite, outcomeUnknown, type Write } from '../../core/registry/writes.ts';
+import type { Submit } from '../../runtime/driving/mailbox.ts';
 
 /** The limit on pending reads and writes. */
 const MAX_CALLS = 10_000;

@@ -1,8 +1,8 @@
-import { type Member, Membership } from '../../core/membership.js';
-import { findMember } from '../../core/node-id.js';
-import { canLead } from '../../core/registry/members.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import type { ResolvedOptions } from '../options.js';
+import { type Member, Membership } from '../../core/membership.ts';
+import { findMember } from '../../core/node-id.ts';
+import { canLead } from '../../core/registry/members.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import type { ResolvedOptions } from '../options.ts';
 
 /** Warns if a registry that spans several processes is kept only in memory. */
 export function volatileRegistryWarning({

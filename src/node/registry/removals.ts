@@ -1,5 +1,5 @@
-import type { RaftCore } from '../../core/core.js';
-import type { MemberStatus } from '../../runtime/health/member-status.js';
+import type { RaftCore } from '../../core/core.ts';
+import type { MemberStatus } from '../../runtime/health/member-status.ts';
 
 /**
  * Returns the leader's id if this node's log holds an uncommitted removal of the leader. Such a leader still

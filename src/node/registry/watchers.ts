@@ -1,9 +1,9 @@
-import { checkOption, RaftError, textOf } from '../../core/errors.js';
-import { type Base, NO_DATA, type StoredDatum } from '../../core/registry/datum.js';
-import { type DatumChange, type Datums, differences } from '../../core/registry/datums.js';
-import { RESERVED_PREFIX } from '../../core/registry/members.js';
-import type { Revision } from '../../core/revision.js';
-import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
+import { checkOption, RaftError, textOf } from '../../core/errors.ts';
+import { type Base, NO_DATA, type StoredDatum } from '../../core/registry/datum.ts';
+import { type DatumChange, type Datums, differences } from '../../core/registry/datums.ts';
+import { RESERVED_PREFIX } from '../../core/registry/members.ts';
+import type { Revision } from '../../core/revision.ts';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.ts';
 
 /** A committed registry entry. */
 export interface Datum {

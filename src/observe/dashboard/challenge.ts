@@ -1,6 +1,6 @@
 // How the page and the CLI tell raftbeat's own 401 from that of a proxy or of the application.
 
-import { TOKEN_REFUSAL } from '../../wire/phrases.js';
+import { TOKEN_REFUSAL } from '../../wire/phrases.ts';
 
 export const TOKEN_CHALLENGE = 'Bearer realm="raftbeat"';
 

@@ -1,12 +1,12 @@
 // The rules of the page's one URL, for `dashboard()` and for the transports' status page.
 import type { IncomingMessage } from 'node:http';
-import { type ErrorReply, RaftError, type RaftErrorCode, shortText } from '../../core/errors.js';
-import { isMisspelling } from '../../runtime/options/unknown-options.js';
-import { TOKEN_REFUSAL } from '../../wire/phrases.js';
-import { readAction, type SchedulesReply, type SchedulesRequest } from '../../wire/schedules.js';
-import { parseTime } from '../../wire/time.js';
-import { dataResponse, htmlResponse, type PageResponse } from './responses.js';
-import { isSameToken, presentedToken } from './token.js';
+import { type ErrorReply, RaftError, type RaftErrorCode, shortText } from '../../core/errors.ts';
+import { isMisspelling } from '../../runtime/options/unknown-options.ts';
+import { TOKEN_REFUSAL } from '../../wire/phrases.ts';
+import { readAction, type SchedulesReply, type SchedulesRequest } from '../../wire/schedules.ts';
+import { parseTime } from '../../wire/time.ts';
+import { dataResponse, htmlResponse, type PageResponse } from './responses.ts';
+import { isSameToken, presentedToken } from './token.ts';
 
 /** A request in a form that is independent of the server's API. No request has a body. */
 export interface PageRequest {

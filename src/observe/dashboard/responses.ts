@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import { statusPage } from '../status-page.js';
-import { TOKEN_CHALLENGE } from './challenge.js';
+import { statusPage } from '../status-page.ts';
+import { TOKEN_CHALLENGE } from './challenge.ts';
 
 export interface PageResponse {
   readonly status: number;

@@ -1,9 +1,9 @@
-import { describeAbortedReturn, outcomeOfRun } from '../../wire/attempts.js';
-import type { ScheduleReport } from '../../wire/schedules.js';
-import { find, show } from './dom.js';
-import { moment } from './format.js';
-import { post } from './server.js';
-import { showResult } from './toast.js';
+import { describeAbortedReturn, outcomeOfRun } from '../../wire/attempts.ts';
+import type { ScheduleReport } from '../../wire/schedules.ts';
+import { find, show } from './dom.ts';
+import { moment } from './format.ts';
+import { post } from './server.ts';
+import { showResult } from './toast.ts';
 
 export type Action = 'runNow' | 'runAgain' | 'stopRun' | 'pause' | 'resume';
 

@@ -1,7 +1,7 @@
-import type { JobFault, JobStatus } from '../../wire/metrics-reply.js';
-import type { ScheduleReport } from '../../wire/schedules.js';
-import { describeUnreadable } from '../../wire/unreadable.js';
-import type { Report } from './report.js';
+import type { JobFault, JobStatus } from '../../wire/metrics-reply.ts';
+import type { ScheduleReport } from '../../wire/schedules.ts';
+import { describeUnreadable } from '../../wire/unreadable.ts';
+import type { Report } from './report.ts';
 
 /** How long an instance's `whileLeader` faults are shown after its last answer. */
 const KEEP_MS = 60_000;

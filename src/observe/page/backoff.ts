@@ -1,4 +1,4 @@
-import type { Failure } from './failure.js';
+import type { Failure } from './failure.ts';
 
 export const POLL_MS = 1_000;
 /** So many polls in a row may fail at full speed, because a load balancer may have a few dead instances. */

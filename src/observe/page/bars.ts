@@ -1,8 +1,8 @@
-import { elapsedMsOf } from '../../wire/attempts.js';
-import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
-import { outcomeOf } from './diagnosis.js';
-import { html, svg } from './dom.js';
-import { type Label, short, type Tone } from './format.js';
+import { elapsedMsOf } from '../../wire/attempts.ts';
+import type { ScheduleAttempt } from '../../wire/metrics-reply.ts';
+import { outcomeOf } from './diagnosis.ts';
+import { html, svg } from './dom.ts';
+import { type Label, short, type Tone } from './format.ts';
 
 const SLOTS = 10;
 const SLOT_WIDTH = 13;

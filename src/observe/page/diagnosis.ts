@@ -7,10 +7,10 @@ import {
   type Outcome,
   outcomeOfRun,
   sequelOf,
-} from '../../wire/attempts.js';
-import { describeRecentLoss } from '../../wire/recent-loss.js';
-import type { ScheduleReport } from '../../wire/schedules.js';
-import type { Label } from './format.js';
+} from '../../wire/attempts.ts';
+import { describeRecentLoss } from '../../wire/recent-loss.ts';
+import type { ScheduleReport } from '../../wire/schedules.ts';
+import type { Label } from './format.ts';
 
 const PAUSED: Label = ['paused', 'neutral'];
 

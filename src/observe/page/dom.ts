@@ -1,5 +1,5 @@
 // Names, ids and errors are untrusted. They enter the page only through these functions, as text.
-import type { Label } from './format.js';
+import type { Label } from './format.ts';
 
 /** `false` stands for no child. */
 export type Child = Node | string | false;

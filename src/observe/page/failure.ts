@@ -1,5 +1,5 @@
 // Why a request failed, and what the user can do about it.
-import { asksForToken } from '../dashboard/challenge.js';
+import { asksForToken } from '../dashboard/challenge.ts';
 
 export interface Failure {
   /** `token` means that raftbeat wants its token, and `signIn` that the application or a proxy wants a sign-in. */

@@ -1,6 +1,6 @@
-import { POLL_MS } from './backoff.js';
-import type { Report } from './report.js';
-import { get, type Reply } from './server.js';
+import { POLL_MS } from './backoff.ts';
+import type { Report } from './report.ts';
+import { get, type Reply } from './server.ts';
 
 /** The application's check of the right to act may be costly, or write to an audit log. */
 const ACCESS_INTERVAL_MS = 60_000;

@@ -1,11 +1,11 @@
-import { MAX_LISTED_JOBS } from '../../wire/schedules.js';
-import type { InstanceFault, View } from './answers.js';
-import { labelsOf, troubleOf } from './diagnosis.js';
-import { badge, find, html, show } from './dom.js';
-import { count, long, number, type Tone, UNKNOWN } from './format.js';
-import { membersOf, troubledMembersOf } from './members.js';
-import { type Poller, pollersOf } from './pollers.js';
-import { isHandingOver } from './report.js';
+import { MAX_LISTED_JOBS } from '../../wire/schedules.ts';
+import type { InstanceFault, View } from './answers.ts';
+import { labelsOf, troubleOf } from './diagnosis.ts';
+import { badge, find, html, show } from './dom.ts';
+import { count, long, number, type Tone, UNKNOWN } from './format.ts';
+import { membersOf, troubledMembersOf } from './members.ts';
+import { type Poller, pollersOf } from './pollers.ts';
+import { isHandingOver } from './report.ts';
 
 const TONES: Readonly<Record<Poller['state'], Tone>> = {
   running: 'good',

@@ -1,10 +1,10 @@
-import type { HostMetrics, RaftMetrics } from '../../wire/metrics-reply.js';
-import type { View } from './answers.js';
-import { type Child, find, html, show } from './dom.js';
-import { type Label, moment, number, rough, UNKNOWN } from './format.js';
-import { describeMembers, isHealthOutdated, membersOf, troubledMembersOf } from './members.js';
-import { summarizeNoLeader } from './no-leader.js';
-import { healthTextOf, isHandingOver, type Report } from './report.js';
+import type { HostMetrics, RaftMetrics } from '../../wire/metrics-reply.ts';
+import type { View } from './answers.ts';
+import { type Child, find, html, show } from './dom.ts';
+import { type Label, moment, number, rough, UNKNOWN } from './format.ts';
+import { describeMembers, isHealthOutdated, membersOf, troubledMembersOf } from './members.ts';
+import { summarizeNoLeader } from './no-leader.ts';
+import { healthTextOf, isHandingOver, type Report } from './report.ts';
 
 /** Shows which instance the page describes, who leads, and the health of the cluster. */
 export function showLeader({ report, nowMs, isOutdated }: View): void {

@@ -1,17 +1,17 @@
-import { runningAttemptOf } from '../../wire/attempts.js';
-import { afterEachAction } from './actions.js';
-import { Answers, type View } from './answers.js';
-import { Backoff, POLL_MS } from './backoff.js';
-import { find, show } from './dom.js';
-import { fetchReport } from './fetch-report.js';
-import { long, moment } from './format.js';
-import { showJobs } from './jobs.js';
-import { showLeader } from './leader.js';
-import { forgetPeers, showNodes } from './nodes.js';
-import type { Report } from './report.js';
-import { showSchedules } from './schedule-list.js';
-import { hasToken, setToken } from './server.js';
-import { showStatistics } from './statistics.js';
+import { runningAttemptOf } from '../../wire/attempts.ts';
+import { afterEachAction } from './actions.ts';
+import { Answers, type View } from './answers.ts';
+import { Backoff, POLL_MS } from './backoff.ts';
+import { find, show } from './dom.ts';
+import { fetchReport } from './fetch-report.ts';
+import { long, moment } from './format.ts';
+import { showJobs } from './jobs.ts';
+import { showLeader } from './leader.ts';
+import { forgetPeers, showNodes } from './nodes.ts';
+import type { Report } from './report.ts';
+import { showSchedules } from './schedule-list.ts';
+import { hasToken, setToken } from './server.ts';
+import { showStatistics } from './statistics.ts';
 
 /** Longer than a few polls, so that one dead instance behind a load balancer does not make the page blink. */
 const GRACE_MS = 3_000;

@@ -1,7 +1,7 @@
 // What a report says about the members of the cluster.
-import type { MembersReport } from '../../wire/schedules.js';
-import { count } from './format.js';
-import type { Report } from './report.js';
+import type { MembersReport } from '../../wire/schedules.ts';
+import { count } from './format.ts';
+import type { Report } from './report.ts';
 
 /** Returns undefined if the report says nothing about members, as that of a replica. */
 export function membersOf({ kind, members, metrics }: Report): MembersReport | undefined {

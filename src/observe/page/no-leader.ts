@@ -7,7 +7,7 @@ import {
   RECORD_UNAVAILABLE,
   RECOVER_COMMAND,
   SYMPTOM,
-} from '../../wire/phrases.js';
+} from '../../wire/phrases.ts';
 
 /** A full stop outside parentheses, which quote errors. */
 const SENTENCE_END = /\. (?![^(]*\))/;

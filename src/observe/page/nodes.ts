@@ -1,9 +1,9 @@
-import type { HostMetrics, LinkMetrics, PeerMetrics, RaftMetrics } from '../../wire/metrics-reply.js';
-import type { MembersReport } from '../../wire/schedules.js';
-import { badge, find, html, patch, show, svg } from './dom.js';
-import { type Label, long, number, short, UNKNOWN } from './format.js';
-import { isServedByTransport } from './leader.js';
-import type { Report } from './report.js';
+import type { HostMetrics, LinkMetrics, PeerMetrics, RaftMetrics } from '../../wire/metrics-reply.ts';
+import type { MembersReport } from '../../wire/schedules.ts';
+import { badge, find, html, patch, show, svg } from './dom.ts';
+import { type Label, long, number, short, UNKNOWN } from './format.ts';
+import { isServedByTransport } from './leader.ts';
+import type { Report } from './report.ts';
 
 const TREND_LENGTH = 60;
 

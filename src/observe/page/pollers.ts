@@ -1,5 +1,5 @@
 // Combines what the instances say about their `whileLeader` jobs, so that the page lists each job once.
-import type { InstanceFault, InstanceJob, View } from './answers.js';
+import type { InstanceFault, InstanceJob, View } from './answers.ts';
 
 /** If instances differ, the earliest of these states stands for the job. */
 const STATES: readonly InstanceJob['state'][] = [

@@ -1,5 +1,5 @@
-import { handoverHeadline } from '../../wire/phrases.js';
-import type { JobsReport } from '../../wire/schedules.js';
+import { handoverHeadline } from '../../wire/phrases.ts';
+import type { JobsReport } from '../../wire/schedules.ts';
 
 /** The response to `?json&page`. */
 export interface Report extends JobsReport {

@@ -1,11 +1,11 @@
-import type { ScheduleReport } from '../../wire/schedules.js';
-import { type Action, perform } from './actions.js';
-import type { View } from './answers.js';
-import { drawLegend } from './bars.js';
-import { labelsOf, troubleOf } from './diagnosis.js';
-import { arrange, find, html, isInUse, patch, show } from './dom.js';
-import { count, number } from './format.js';
-import { drawRow, signatureOf } from './schedule-row.js';
+import type { ScheduleReport } from '../../wire/schedules.ts';
+import { type Action, perform } from './actions.ts';
+import type { View } from './answers.ts';
+import { drawLegend } from './bars.ts';
+import { labelsOf, troubleOf } from './diagnosis.ts';
+import { arrange, find, html, isInUse, patch, show } from './dom.ts';
+import { count, number } from './format.ts';
+import { drawRow, signatureOf } from './schedule-row.ts';
 
 /** How many rows are shown until the user asks for all. */
 const FIRST_ROWS = 50;

@@ -7,15 +7,15 @@ import {
   runningAttemptOf,
   sequelOf,
   troubledRunsOf,
-} from '../../wire/attempts.js';
-import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
-import { describeRecentLoss } from '../../wire/recent-loss.js';
-import type { ScheduleReport } from '../../wire/schedules.js';
-import type { Action } from './actions.js';
-import { drawBars } from './bars.js';
-import { labelsOf, lastOutcomeOf, outcomeOf, troubleOf } from './diagnosis.js';
-import { badge, type Child, html } from './dom.js';
-import { inTimeZone, moment, relative, short, UNKNOWN } from './format.js';
+} from '../../wire/attempts.ts';
+import type { ScheduleAttempt } from '../../wire/metrics-reply.ts';
+import { describeRecentLoss } from '../../wire/recent-loss.ts';
+import type { ScheduleReport } from '../../wire/schedules.ts';
+import type { Action } from './actions.ts';
+import { drawBars } from './bars.ts';
+import { labelsOf, lastOutcomeOf, outcomeOf, troubleOf } from './diagnosis.ts';
+import { badge, type Child, html } from './dom.ts';
+import { inTimeZone, moment, relative, short, UNKNOWN } from './format.ts';
 
 const COLUMNS = ['Run for', 'Attempt', 'Started', 'Duration', 'Instance', 'Outcome', ''];
 

@@ -1,5 +1,5 @@
 // Every URL is the page's own with another query string, so the page works under any path and behind any proxy.
-import { type Failure, failureOf } from './failure.js';
+import { type Failure, failureOf } from './failure.ts';
 
 const TOKEN_KEY = `raftbeat token for ${location.pathname.replace(/\/$/, '')}`;
 

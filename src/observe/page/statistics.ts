@@ -1,9 +1,9 @@
-import type { HostMetrics, LeaderChange, RaftMetrics } from '../../wire/metrics-reply.js';
-import type { MembersReport } from '../../wire/schedules.js';
-import { find, html, show } from './dom.js';
-import { count, moment, number, short } from './format.js';
-import { troubledMembersOf } from './members.js';
-import type { Report } from './report.js';
+import type { HostMetrics, LeaderChange, RaftMetrics } from '../../wire/metrics-reply.ts';
+import type { MembersReport } from '../../wire/schedules.ts';
+import { find, html, show } from './dom.ts';
+import { count, moment, number, short } from './format.ts';
+import { troubledMembersOf } from './members.ts';
+import type { Report } from './report.ts';
 
 /** Shows the instance's counters and the leader changes that it has seen. */
 export function showStatistics({ metrics, members, kind }: Report): void {

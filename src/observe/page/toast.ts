@@ -1,4 +1,4 @@
-import { find, show } from './dom.js';
+import { find, show } from './dom.ts';
 
 /** A failure stays longer, because it asks the user to do something. A pending request ends with a result. */
 const DURATIONS_MS = { good: 8_000, bad: 60_000 };

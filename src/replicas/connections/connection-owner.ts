@@ -1,9 +1,9 @@
-import { CallLimit } from '../../runtime/call-limit.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { detached } from '../../runtime/process/async-context.js';
-import { reasonOf } from '../../runtime/reason.js';
-import { abortable } from '../abortable.js';
-import { LoginBackoff } from './login-backoff.js';
+import { CallLimit } from '../../runtime/call-limit.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { detached } from '../../runtime/process/async-context.ts';
+import { reasonOf } from '../../runtime/reason.ts';
+import { abortable } from '../abortable.ts';
+import { LoginBackoff } from './login-backoff.ts';
 
 /**
  * The age at which a connection is replaced. The goal is a new connection at least once a minute, so this

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { closeSignalOf } from '../record-client.js';
+import { closeSignalOf } from '../record-client.ts';
 import {
   ConnectionOwner,
   type ConnectionRunner,
   type Connector,
   type OwnedConnection,
-} from './connection-owner.js';
+} from './connection-owner.ts';
 
 /** Longer than the longest interval at which schedules poll their record. */
 const IDLE_MS = 90_000;

@@ -1,7 +1,7 @@
-import { abortable } from '../abortable.js';
-import type { ConnectionRunner, Connector } from '../connections/connection-owner.js';
-import { Connection } from './connection.js';
-import type { ServiceAccount } from './service-account.js';
+import { abortable } from '../abortable.ts';
+import type { ConnectionRunner, Connector } from '../connections/connection-owner.ts';
+import { Connection } from './connection.ts';
+import type { ServiceAccount } from './service-account.ts';
 
 /** The location of a Kubernetes Lease, and the settings for reaching its API server. */
 export interface LeaseAddress {

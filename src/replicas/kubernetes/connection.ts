@@ -3,10 +3,10 @@
 import type { IncomingMessage, RequestOptions } from 'node:http';
 import type { Agent } from 'node:https';
 import type { PeerCertificate, TLSSocket } from 'node:tls';
-import { detached } from '../../runtime/process/async-context.js';
-import { abortable } from '../abortable.js';
-import type { OwnedConnection } from '../connections/connection-owner.js';
-import { unreference } from '../connections/self-closing-owner.js';
+import { detached } from '../../runtime/process/async-context.ts';
+import { abortable } from '../abortable.ts';
+import type { OwnedConnection } from '../connections/connection-owner.ts';
+import { unreference } from '../connections/self-closing-owner.ts';
 
 export interface Endpoint {
   readonly host: string;

@@ -1,8 +1,8 @@
-import { RaftError } from '../../core/errors.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import type { LeaseEntry } from '../lease-entry.js';
-import { SCHEDULES_SUFFIX } from '../schedules-record.js';
-import type { ApiReply, LeaseAddress } from './api.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import type { LeaseEntry } from '../lease-entry.ts';
+import { SCHEDULES_SUFFIX } from '../schedules-record.ts';
+import type { ApiReply, LeaseAddress } from './api.ts';
 
 const RBAC_DENIAL = /User "system:serviceaccount:([\w.-]+):([\w.-]+)" cannot /;
 

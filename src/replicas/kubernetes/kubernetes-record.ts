@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { ConnectionOwner, type ConnectionRunner } from '../connections/connection-owner.js';
-import { SelfClosingOwner } from '../connections/self-closing-owner.js';
-import type { DedicatedRecord, RecordCallOptions, SharedRecord } from '../record.js';
-import { type ApiReply, connectorFor, type LeaseAddress, LeaseApi } from './api.js';
-import type { Connection } from './connection.js';
-import { errorOf, foreignHolderWarning, isDenied } from './errors.js';
-import { foreignEntry, type Lease, MAX_VALUE_BYTES, newLease, readValue, withValue } from './lease.js';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { ConnectionOwner, type ConnectionRunner } from '../connections/connection-owner.ts';
+import { SelfClosingOwner } from '../connections/self-closing-owner.ts';
+import type { DedicatedRecord, RecordCallOptions, SharedRecord } from '../record.ts';
+import { type ApiReply, connectorFor, type LeaseAddress, LeaseApi } from './api.ts';
+import type { Connection } from './connection.ts';
+import { errorOf, foreignHolderWarning, isDenied } from './errors.ts';
+import { foreignEntry, type Lease, MAX_VALUE_BYTES, newLease, readValue, withValue } from './lease.ts';
 
 /**
  * The maximum number of attempts per swap. A swap is retried if it conflicts with a change to another field

@@ -1,7 +1,7 @@
 // Converts between the string value of a `SharedRecord` and a Lease object (protocol, section 6).
-import { RaftError } from '../../core/errors.js';
-import { MAX_MS } from '../../core/timing.js';
-import { decodeEntry, encodeEntry, type LeaseEntry } from '../lease-entry.js';
+import { RaftError } from '../../core/errors.ts';
+import { MAX_MS } from '../../core/timing.ts';
+import { decodeEntry, encodeEntry, type LeaseEntry } from '../lease-entry.ts';
 
 const ANNOTATION = 'raftbeat/record';
 /** The API server's limit for all annotations of an object. */

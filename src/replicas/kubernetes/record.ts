@@ -1,10 +1,10 @@
-import { checkOption, RaftError } from '../../core/errors.js';
-import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
-import type { SharedRecord } from '../record.js';
-import { located } from '../record-location.js';
-import { withSchedulesRecord } from '../schedules-record.js';
-import { KubernetesRecord } from './kubernetes-record.js';
-import { ServiceAccount } from './service-account.js';
+import { checkOption, RaftError } from '../../core/errors.ts';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.ts';
+import type { SharedRecord } from '../record.ts';
+import { located } from '../record-location.ts';
+import { withSchedulesRecord } from '../schedules-record.ts';
+import { KubernetesRecord } from './kubernetes-record.ts';
+import { ServiceAccount } from './service-account.ts';
 
 /** Options of {@link inKubernetes}. */
 export interface KubernetesOptions {

@@ -1,5 +1,5 @@
-import { RaftError } from '../../core/errors.js';
-import { reasonOf } from '../../runtime/reason.js';
+import { RaftError } from '../../core/errors.ts';
+import { reasonOf } from '../../runtime/reason.ts';
 
 /**
  * The files that Kubernetes mounts into a pod. They are read at each use, because the token and the CA

@@ -1,9 +1,9 @@
-import { checkOption, RaftError } from '../../core/errors.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
-import { encodeEntry } from '../lease-entry.js';
-import type { SharedRecord } from '../record.js';
-import { defineMemoryRecord, memoryKindOf, swapValue } from './shared.js';
+import { checkOption, RaftError } from '../../core/errors.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.ts';
+import { encodeEntry } from '../lease-entry.ts';
+import type { SharedRecord } from '../record.ts';
+import { defineMemoryRecord, memoryKindOf, swapValue } from './shared.ts';
 
 /** Options of {@link inMemory}. */
 export interface InMemoryOptions {

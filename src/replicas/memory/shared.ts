@@ -1,6 +1,6 @@
 // What `inMemory()` and `MemoryRecord` have in common.
-import type { SharedRecord } from '../record.js';
-import { SCHEDULES_RECORD } from '../schedules-record.js';
+import type { SharedRecord } from '../record.ts';
+import { SCHEDULES_RECORD } from '../schedules-record.ts';
 
 /** `inMemory()` serves one instance, whereas a `MemoryRecord` stands in for a database in tests. */
 export type MemoryKind = 'inMemory' | 'MemoryRecord';

@@ -1,8 +1,8 @@
-import { RaftError } from '../../core/errors.js';
-import { deploymentOf } from '../../workarounds/mongo-topology.js';
-import { abortable } from '../abortable.js';
-import type { RecordCallOptions } from '../record.js';
-import { errorOf, isCollationRejected, isDuplicateId, isJournalRejected } from './errors.js';
+import { RaftError } from '../../core/errors.ts';
+import { deploymentOf } from '../../workarounds/mongo-topology.ts';
+import { abortable } from '../abortable.ts';
+import type { RecordCallOptions } from '../record.ts';
+import { errorOf, isCollationRejected, isDuplicateId, isJournalRejected } from './errors.ts';
 
 export interface Collection {
   findOne(

@@ -1,5 +1,5 @@
-import { RaftError } from '../../core/errors.js';
-import { reasonOf } from '../../runtime/reason.js';
+import { RaftError } from '../../core/errors.ts';
+import { reasonOf } from '../../runtime/reason.ts';
 
 interface ServerError {
   readonly name?: unknown;

@@ -1,9 +1,9 @@
-import { checkOption, RaftError } from '../../core/errors.js';
-import { hasMethods } from '../../runtime/options/options.js';
-import type { DedicatedRecord, SharedRecord } from '../record.js';
-import { located } from '../record-location.js';
-import { withSchedulesRecord } from '../schedules-record.js';
-import { type Collection, MongoDocument } from './document.js';
+import { checkOption, RaftError } from '../../core/errors.ts';
+import { hasMethods } from '../../runtime/options/options.ts';
+import type { DedicatedRecord, SharedRecord } from '../record.ts';
+import { located } from '../record-location.ts';
+import { withSchedulesRecord } from '../schedules-record.ts';
+import { type Collection, MongoDocument } from './document.ts';
 
 /**
  * A `Collection` from the `mongodb` package. Only its shape is declared, so that raftbeat does not depend on

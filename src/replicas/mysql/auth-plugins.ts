@@ -1,5 +1,5 @@
 import type { AuthPlugin, ConnectionOptions } from 'mysql2';
-import { reasonOf } from '../../runtime/reason.js';
+import { reasonOf } from '../../runtime/reason.ts';
 
 /**
  * Makes the plugins reject only with plain errors. mysql2 assigns a `code` to whatever a plugin throws. For a

@@ -1,22 +1,22 @@
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, createConnection, type Connection as Driver } from 'mysql2';
-import { RaftError } from '../../core/errors.js';
-import { detached } from '../../runtime/process/async-context.js';
-import { reasonOf } from '../../runtime/reason.js';
-import { checkCertificateAgainst } from '../../workarounds/mysql-tls.js';
-import { abortable } from '../abortable.js';
-import type { Connector, OwnedConnection } from '../connections/connection-owner.js';
-import { unreference } from '../connections/self-closing-owner.js';
-import { withPlainErrors } from './auth-plugins.js';
+import { RaftError } from '../../core/errors.ts';
+import { detached } from '../../runtime/process/async-context.ts';
+import { reasonOf } from '../../runtime/reason.ts';
+import { checkCertificateAgainst } from '../../workarounds/mysql-tls.ts';
+import { abortable } from '../abortable.ts';
+import type { Connector, OwnedConnection } from '../connections/connection-owner.ts';
+import { unreference } from '../connections/self-closing-owner.ts';
+import { withPlainErrors } from './auth-plugins.ts';
 import {
   explainHandshake,
   hasErrno,
   isFailedHandshake,
   NO_SUCH_TABLE,
   TOO_MANY_STATEMENTS,
-} from './errors.js';
-import { CREATE_TABLE, SET_UP_SESSION, withLiterals } from './sql.js';
+} from './errors.ts';
+import { CREATE_TABLE, SET_UP_SESSION, withLiterals } from './sql.ts';
 
 /** Runs on each new connection, and rejects if the connection must not be used. */
 export type ConnectionCheck = (connection: Connection) => Promise<void>;

@@ -1,7 +1,7 @@
-import { RaftError } from '../../core/errors.js';
-import { reasonOf } from '../../runtime/reason.js';
-import { MAX_LOGIN_WAIT_MS } from '../connections/login-backoff.js';
-import { CREATE_TABLE } from './sql.js';
+import { RaftError } from '../../core/errors.ts';
+import { reasonOf } from '../../runtime/reason.ts';
+import { MAX_LOGIN_WAIT_MS } from '../connections/login-backoff.ts';
+import { CREATE_TABLE } from './sql.ts';
 
 export const DUPLICATE_ENTRY = 1062;
 export const NO_SUCH_TABLE = 1146;

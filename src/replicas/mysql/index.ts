@@ -2,19 +2,19 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { ConnectionOptions } from 'mysql2';
-import { checkOption, RaftError } from '../../core/errors.js';
-import { MAX_MS } from '../../core/timing.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
-import { ConnectionOwner, DEFAULT_LIFETIME_MS } from '../connections/connection-owner.js';
-import { SelfClosingOwner } from '../connections/self-closing-owner.js';
-import type { SharedRecord } from '../record.js';
-import { withSchedulesRecord } from '../schedules-record.js';
-import { type ConnectionCheck, connectorFor, type Target } from './connection.js';
-import { isUnsupported } from './errors.js';
-import { Row } from './row.js';
-import { settingsOf } from './settings.js';
-import { EXPLAIN_UPDATE, MAX_NAME_BYTES, SELECT_FLUSH_SETTING } from './sql.js';
+import { checkOption, RaftError } from '../../core/errors.ts';
+import { MAX_MS } from '../../core/timing.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.ts';
+import { ConnectionOwner, DEFAULT_LIFETIME_MS } from '../connections/connection-owner.ts';
+import { SelfClosingOwner } from '../connections/self-closing-owner.ts';
+import type { SharedRecord } from '../record.ts';
+import { withSchedulesRecord } from '../schedules-record.ts';
+import { type ConnectionCheck, connectorFor, type Target } from './connection.ts';
+import { isUnsupported } from './errors.ts';
+import { Row } from './row.ts';
+import { settingsOf } from './settings.ts';
+import { EXPLAIN_UPDATE, MAX_NAME_BYTES, SELECT_FLUSH_SETTING } from './sql.ts';
 
 /** Options of {@link inMysql}. */
 export interface MysqlOptions {

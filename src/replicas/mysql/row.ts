@@ -1,10 +1,10 @@
-import type { ConnectionRunner } from '../connections/connection-owner.js';
-import type { RecordCallOptions, SharedRecord } from '../record.js';
-import { ValueCache } from '../value-cache.js';
-import type { Connection } from './connection.js';
-import { errorOf, isConnectionLost, isUnsupported } from './errors.js';
-import { SELECT, SELECT_IF_CHANGED } from './sql.js';
-import { Writer } from './writer.js';
+import type { ConnectionRunner } from '../connections/connection-owner.ts';
+import type { RecordCallOptions, SharedRecord } from '../record.ts';
+import { ValueCache } from '../value-cache.ts';
+import type { Connection } from './connection.ts';
+import { errorOf, isConnectionLost, isUnsupported } from './errors.ts';
+import { SELECT, SELECT_IF_CHANGED } from './sql.ts';
+import { Writer } from './writer.ts';
 
 type Work<Result> = (connection: Connection) => Promise<Result>;
 type Values = { readonly value: Buffer | null }[];

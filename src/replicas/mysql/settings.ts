@@ -1,8 +1,8 @@
 // Turns the first argument of `inMysql` into the driver's options. No error quotes that argument or has a
 // cause that does, because it contains the password.
 import type { ConnectionOptions } from 'mysql2';
-import { RaftError } from '../../core/errors.js';
-import { isForeignTlsParameter, tlsOf } from './tls.js';
+import { RaftError } from '../../core/errors.ts';
+import { isForeignTlsParameter, tlsOf } from './tls.ts';
 
 type Settings = Record<string, unknown>;
 

@@ -1,7 +1,7 @@
 // Decides the TLS options. mysql2 ignores the TLS parameters of other clients, so with such a URL it could
 // connect less securely than the user asked for.
-import { RaftError } from '../../core/errors.js';
-import { optionsOfProfile } from '../../workarounds/mysql-tls.js';
+import { RaftError } from '../../core/errors.ts';
+import { optionsOfProfile } from '../../workarounds/mysql-tls.ts';
 
 /** Matches parameters such as `ssl-mode`, `sslaccept`, `useSSL` and `require_ssl`. */
 const FOREIGN = /^(?:ssl.+|(?:use|require)[-_]?(?:ssl|tls)|tls)$/i;

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import type { ResultSetHeader } from 'mysql2';
-import type { Connection } from './connection.js';
-import { DUPLICATE_ENTRY, hasErrno, isConnectionLost } from './errors.js';
-import { insert, SHOW_PROCESSLIST, update } from './sql.js';
+import type { Connection } from './connection.ts';
+import { DUPLICATE_ENTRY, hasErrno, isConnectionLost } from './errors.ts';
+import { insert, SHOW_PROCESSLIST, update } from './sql.ts';
 
 /** A row of the server's process list. */
 interface Thread {

@@ -1,5 +1,5 @@
 // Observes a pool's `acquire` event through one shared listener.
-import type { Client, Pool } from './driver.js';
+import type { Client, Pool } from './driver.ts';
 
 type Watchers = Set<(client: Client) => void>;
 

@@ -1,7 +1,7 @@
 import { setImmediate, setTimeout } from 'node:timers/promises';
-import { watchingAcquires } from './acquire-watch.js';
-import { type Client, type Pool, type PooledClient, untilIdle } from './driver.js';
-import { type TransactionState, TransactionWatch } from './transaction-watch.js';
+import { watchingAcquires } from './acquire-watch.ts';
+import { type Client, type Pool, type PooledClient, untilIdle } from './driver.ts';
+import { type TransactionState, TransactionWatch } from './transaction-watch.ts';
 
 /** How long a wrapper that keeps the client after `release()` may take to send its COMMIT. */
 const LATE_COMMIT_MS = 1_000;

@@ -1,7 +1,7 @@
-import { isBuiltIn } from '../../runtime/built-in.js';
-import { CallLimit } from '../../runtime/call-limit.js';
-import { abortable } from '../abortable.js';
-import { LOGIN_TIMEOUT_MS, type OwnedConnection } from '../connections/connection-owner.js';
+import { isBuiltIn } from '../../runtime/built-in.ts';
+import { CallLimit } from '../../runtime/call-limit.ts';
+import { abortable } from '../abortable.ts';
+import { LOGIN_TIMEOUT_MS, type OwnedConnection } from '../connections/connection-owner.ts';
 import {
   type Client,
   checkSupported,
@@ -10,9 +10,9 @@ import {
   type Rows,
   rowsOf,
   untilIdle,
-} from './driver.js';
-import { isStatementError } from './errors.js';
-import { isInTransaction } from './transaction.js';
+} from './driver.ts';
+import { isStatementError } from './errors.ts';
+import { isInTransaction } from './transaction.ts';
 
 /** How long the server gets to confirm a graceful close. */
 const CLOSE_TIMEOUT_MS = 1_000;

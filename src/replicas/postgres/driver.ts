@@ -2,7 +2,7 @@
 // of `pg` needs a test run.
 import { type EventEmitter, once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
-import { RaftError } from '../../core/errors.js';
+import { RaftError } from '../../core/errors.ts';
 
 /**
  * A `Pool` from `pg` 8.0.3 or later. `pg-native` works too, except in pipeline mode.

@@ -1,4 +1,4 @@
-import { errorField } from '../../runtime/errors.js';
+import { errorField } from '../../runtime/errors.ts';
 
 export const UNDEFINED_TABLE: string = '42P01';
 export const SERIALIZATION_FAILURE: string = '40001';

@@ -1,10 +1,10 @@
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { ConnectionOwner, type Connector, DEFAULT_LIFETIME_MS } from '../connections/connection-owner.js';
-import type { DedicatedRecord } from '../record.js';
-import { Connection } from './connection.js';
-import type { Pool, Query } from './driver.js';
-import { isConnectionUsableAfter } from './errors.js';
-import type { Table } from './table.js';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { ConnectionOwner, type Connector, DEFAULT_LIFETIME_MS } from '../connections/connection-owner.ts';
+import type { DedicatedRecord } from '../record.ts';
+import { Connection } from './connection.ts';
+import type { Pool, Query } from './driver.ts';
+import { isConnectionUsableAfter } from './errors.ts';
+import type { Table } from './table.ts';
 
 /** Opens the row of a replica's lease, on a connection of its own. */
 export function openLeaseRow(

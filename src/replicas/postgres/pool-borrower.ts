@@ -1,11 +1,11 @@
-import { CallLimit } from '../../runtime/call-limit.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { abortable } from '../abortable.js';
-import { Checkout } from './checkout.js';
-import { Connection } from './connection.js';
-import { type Client, checkSupported, type Pool, type Rows, rowsOf } from './driver.js';
-import { isConnectionUsableAfter, mayBeConnectionLimit } from './errors.js';
-import { isInTransaction, isKnownIdle } from './transaction.js';
+import { CallLimit } from '../../runtime/call-limit.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { abortable } from '../abortable.ts';
+import { Checkout } from './checkout.ts';
+import { Connection } from './connection.ts';
+import { type Client, checkSupported, type Pool, type Rows, rowsOf } from './driver.ts';
+import { isConnectionUsableAfter, mayBeConnectionLimit } from './errors.ts';
+import { isInTransaction, isKnownIdle } from './transaction.ts';
 
 /**
  * The maximum number of concurrent attempts to borrow a connection from the pool. The same limit applies

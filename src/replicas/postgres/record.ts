@@ -1,9 +1,9 @@
-import { checkOption, RaftError } from '../../core/errors.js';
-import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
-import type { SharedRecord } from '../record.js';
-import type { Pool, PostgresPool } from './driver.js';
-import { MAX_NAME_LENGTH, Scope } from './scope.js';
-import { LIST_ROWS } from './table.js';
+import { checkOption, RaftError } from '../../core/errors.ts';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.ts';
+import type { SharedRecord } from '../record.ts';
+import type { Pool, PostgresPool } from './driver.ts';
+import { MAX_NAME_LENGTH, Scope } from './scope.ts';
+import { LIST_ROWS } from './table.ts';
 
 /** Options of {@link inPostgres}. */
 export interface PostgresOptions {

@@ -1,11 +1,11 @@
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { withEndedPoolCheck } from '../ended-pools.js';
-import type { DedicatedRecord, SharedRecord } from '../record.js';
-import { withSchedulesRecord } from '../schedules-record.js';
-import type { Pool } from './driver.js';
-import { openLeaseRow } from './lease-row.js';
-import { PoolBorrower } from './pool-borrower.js';
-import { Table } from './table.js';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { withEndedPoolCheck } from '../ended-pools.ts';
+import type { DedicatedRecord, SharedRecord } from '../record.ts';
+import { withSchedulesRecord } from '../schedules-record.ts';
+import type { Pool } from './driver.ts';
+import { openLeaseRow } from './lease-row.ts';
+import { PoolBorrower } from './pool-borrower.ts';
+import { Table } from './table.ts';
 
 /** Keeps the name within the size limit of an index entry. */
 export const MAX_NAME_LENGTH = 500;

@@ -1,7 +1,7 @@
-import { RaftError } from '../../core/errors.js';
-import type { RecordCallOptions, SharedRecord } from '../record.js';
-import { ValueCache } from '../value-cache.js';
-import type { Query, Rows } from './driver.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RecordCallOptions, SharedRecord } from '../record.ts';
+import { ValueCache } from '../value-cache.ts';
+import type { Query, Rows } from './driver.ts';
 import {
   isMisconfigured,
   isNotPermitted,
@@ -11,8 +11,8 @@ import {
   SERIALIZATION_FAILURE,
   sqlState,
   UNDEFINED_TABLE,
-} from './errors.js';
-import { bounded, durable, identifier, literal } from './sql.js';
+} from './errors.ts';
+import { bounded, durable, identifier, literal } from './sql.ts';
 
 const NAME = 'raftbeat_records';
 

@@ -1,5 +1,5 @@
-import type { Client, ServerMessage } from './driver.js';
-import { isKnownIdle } from './transaction.js';
+import type { Client, ServerMessage } from './driver.ts';
+import { isKnownIdle } from './transaction.ts';
 
 /** A transaction is `lost` if it was rolled back, or if its connection ended first. */
 export type TransactionState = 'open' | 'committed' | 'lost';

@@ -1,5 +1,5 @@
-import { type Client, rowsOf } from './driver.js';
-import { IN_FAILED_TRANSACTION, sqlState } from './errors.js';
+import { type Client, rowsOf } from './driver.ts';
+import { IN_FAILED_TRANSACTION, sqlState } from './errors.ts';
 
 /** The two timestamps are equal only in the first statement of a transaction. */
 const PROBE = 'SELECT 1 WHERE transaction_timestamp() <> statement_timestamp()';

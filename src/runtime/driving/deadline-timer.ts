@@ -1,6 +1,6 @@
-import { MAX_MS } from '../../core/timing.js';
-import type { Clock } from '../clock.js';
-import { detached } from '../process/async-context.js';
+import { MAX_MS } from '../../core/timing.ts';
+import type { Clock } from '../clock.ts';
+import { detached } from '../process/async-context.ts';
 
 /**
  * A single timer for the earliest deadline. It may fire early, so the callback must check the clock. The

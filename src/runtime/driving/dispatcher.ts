@@ -1,15 +1,15 @@
-import type { RaftError } from '../../core/errors.js';
-import type { BeatReply, RaftRequest } from '../../core/messages.js';
-import type { FetchPeerOutput, SendOutput } from '../../core/outputs.js';
-import { decodeDatumsReply, decodeKeysReply } from '../../wire/data.js';
-import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../../wire/decode.js';
-import { checkEcho } from '../../wire/error-reply.js';
-import { decodeDoneReply, decodeNacosDatumsReply } from '../../wire/nacos.js';
-import { createDebug } from '../../workarounds/esbuild/debug.js';
-import { toRaftError } from '../errors.js';
-import type { MessageChecker } from '../health/message-checker.js';
-import type { Input, Mailbox } from './mailbox.js';
-import type { RpcClient } from './rpc-client.js';
+import type { RaftError } from '../../core/errors.ts';
+import type { BeatReply, RaftRequest } from '../../core/messages.ts';
+import type { FetchPeerOutput, SendOutput } from '../../core/outputs.ts';
+import { decodeDatumsReply, decodeKeysReply } from '../../wire/data.ts';
+import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../../wire/decode.ts';
+import { checkEcho } from '../../wire/error-reply.ts';
+import { decodeDoneReply, decodeNacosDatumsReply } from '../../wire/nacos.ts';
+import { createDebug } from '../../workarounds/esbuild/debug.ts';
+import { toRaftError } from '../errors.ts';
+import type { MessageChecker } from '../health/message-checker.ts';
+import type { Input, Mailbox } from './mailbox.ts';
+import type { RpcClient } from './rpc-client.ts';
 
 const debug = createDebug('raftbeat:node');
 

@@ -1,9 +1,9 @@
-import type { RaftCore } from '../../core/core.js';
-import { RaftError } from '../../core/errors.js';
-import type { NacosDatumOutput, Output, SaveOutput } from '../../core/outputs.js';
-import type { DatumChange } from '../../core/registry/datums.js';
-import { detached } from '../process/async-context.js';
-import { resignNow, type SuccessorChoice } from '../successor-choice.js';
+import type { RaftCore } from '../../core/core.ts';
+import { RaftError } from '../../core/errors.ts';
+import type { NacosDatumOutput, Output, SaveOutput } from '../../core/outputs.ts';
+import type { DatumChange } from '../../core/registry/datums.ts';
+import { detached } from '../process/async-context.ts';
+import { resignNow, type SuccessorChoice } from '../successor-choice.ts';
 
 /** The limit on inbound requests that queue up during a save. */
 const MAX_QUEUED = 1_000;

@@ -1,11 +1,11 @@
-import { type ErrorReply, RaftError } from '../../core/errors.js';
-import type { PeerReply, RaftRequest } from '../../core/messages.js';
-import { MESSAGE_FORMAT } from '../../wire/decode.js';
-import type { Clock } from '../clock.js';
-import { type SizeLimitHooks, SizeLimitWatch } from '../health/size-limit.js';
-import { reasonOf } from '../reason.js';
-import { RpcStats } from '../reporting/rpc-stats.js';
-import type { Transport } from '../transport.js';
+import { type ErrorReply, RaftError } from '../../core/errors.ts';
+import type { PeerReply, RaftRequest } from '../../core/messages.ts';
+import { MESSAGE_FORMAT } from '../../wire/decode.ts';
+import type { Clock } from '../clock.ts';
+import { type SizeLimitHooks, SizeLimitWatch } from '../health/size-limit.ts';
+import { reasonOf } from '../reason.ts';
+import { RpcStats } from '../reporting/rpc-stats.ts';
+import type { Transport } from '../transport.ts';
 
 /**
  * When a request goes to several peers, at most this many peers share one abort signal. Node.js warns when a

@@ -1,6 +1,6 @@
-import type { PeerSnapshot } from '../../core/peer.js';
-import type { Clock } from '../clock.js';
-import type { Mailbox } from './mailbox.js';
+import type { PeerSnapshot } from '../../core/peer.ts';
+import type { Clock } from '../clock.ts';
+import type { Mailbox } from './mailbox.ts';
 
 /**
  * Finds out who leads after a follower's save has hung. The heartbeats that queued up meanwhile may come from

@@ -1,5 +1,5 @@
-import { RaftError } from '../../core/errors.js';
-import type { Beat, Beats } from '../../core/messages.js';
+import { RaftError } from '../../core/errors.ts';
+import type { Beat, Beats } from '../../core/messages.ts';
 
 /** At least this many heartbeats are remembered. A copy of a forgotten one counts as new. */
 const GENERATION_SIZE = 256;

@@ -1,10 +1,10 @@
-import { RaftError, textOf } from '../../core/errors.js';
-import { isSameNodeId, nodeIdKey } from '../../core/node-id.js';
-import { compareRevisions, NO_REVISION } from '../../core/revision.js';
-import { readView, type View } from '../../wire/state-view.js';
-import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../../wire/voting-status.js';
-import { isSilence } from '../health/member-status.js';
-import type { ExcusedGroup } from './excused-groups.js';
+import { RaftError, textOf } from '../../core/errors.ts';
+import { isSameNodeId, nodeIdKey } from '../../core/node-id.ts';
+import { compareRevisions, NO_REVISION } from '../../core/revision.ts';
+import { readView, type View } from '../../wire/state-view.ts';
+import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../../wire/voting-status.ts';
+import { isSilence } from '../health/member-status.ts';
+import type { ExcusedGroup } from './excused-groups.ts';
 
 /** One member's reply, or the reason why there is none. A host has a `status` but no `view`. */
 export type Finding = {

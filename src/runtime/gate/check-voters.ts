@@ -1,4 +1,4 @@
-import { RaftError } from '../../core/errors.js';
+import { RaftError } from '../../core/errors.ts';
 
 /** The result of {@link checkVoters}. */
 export interface VotersCheck {

@@ -1,11 +1,11 @@
-import type { Member } from '../../core/membership.js';
-import type { RaftRequest } from '../../core/messages.js';
-import { otherSender, wrongSenderError } from '../../core/reply-sender.js';
-import { RpcClient } from '../driving/rpc-client.js';
-import { notRunning } from '../errors.js';
-import type { ResolvedRuntimeOptions } from '../options/options.js';
-import { detached } from '../process/async-context.js';
-import type { Receive, Transport } from '../transport.js';
+import type { Member } from '../../core/membership.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import { otherSender, wrongSenderError } from '../../core/reply-sender.ts';
+import { RpcClient } from '../driving/rpc-client.ts';
+import { notRunning } from '../errors.ts';
+import type { ResolvedRuntimeOptions } from '../options/options.ts';
+import { detached } from '../process/async-context.ts';
+import type { Receive, Transport } from '../transport.ts';
 
 export type GateOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'transport' | 'clock' | 'timing'>;
 

@@ -1,5 +1,5 @@
-import { isSameNodeId } from '../../core/node-id.js';
-import type { VotingStatus } from '../../wire/voting-status.js';
+import { isSameNodeId } from '../../core/node-id.ts';
+import type { VotingStatus } from '../../wire/voting-status.ts';
 
 /** How many election timeouts a host gets to open its groups. */
 const OPEN_WITHIN_TIMEOUTS = 2;

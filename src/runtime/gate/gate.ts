@@ -1,11 +1,11 @@
-import { decodeType } from '../../wire/decode.js';
-import type { RaftReply } from '../../wire/replies.js';
-import type { BusLink } from '../health/bus-link.js';
-import type { Receive } from '../transport.js';
-import type { VotersCheck } from './check-voters.js';
-import { GateClient, type GateOptions } from './client.js';
-import { Rounds, stoppedResult } from './rounds.js';
-import { SendCheck, type Sender } from './send-check.js';
+import { decodeType } from '../../wire/decode.ts';
+import type { RaftReply } from '../../wire/replies.ts';
+import type { BusLink } from '../health/bus-link.ts';
+import type { Receive } from '../transport.ts';
+import type { VotersCheck } from './check-voters.ts';
+import { GateClient, type GateOptions } from './client.ts';
+import { Rounds, stoppedResult } from './rounds.ts';
+import { SendCheck, type Sender } from './send-check.ts';
 
 /** Connects a node or host to the deploy gate: it answers `checkVoters`, and reports its own `SendCheck`. */
 export class DeployGate {

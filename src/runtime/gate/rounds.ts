@@ -1,11 +1,11 @@
-import { isSameNodeId } from '../../core/node-id.js';
-import type { BusLink, LinkDoubt } from '../health/bus-link.js';
-import { maskUrls } from '../short-error.js';
-import { type Finding, findingOf } from './agreement.js';
-import type { VotersCheck } from './check-voters.js';
-import type { GateClient, GateOptions } from './client.js';
-import { judgeVoters } from './verdict.js';
-import { votersOf } from './voters.js';
+import { isSameNodeId } from '../../core/node-id.ts';
+import type { BusLink, LinkDoubt } from '../health/bus-link.ts';
+import { maskUrls } from '../short-error.ts';
+import { type Finding, findingOf } from './agreement.ts';
+import type { VotersCheck } from './check-voters.ts';
+import type { GateClient, GateOptions } from './client.ts';
+import { judgeVoters } from './verdict.ts';
+import { votersOf } from './voters.ts';
 
 export function stoppedResult(ip: string): VotersCheck {
   return { ok: false, problems: [`${ip} is not running`] };

@@ -1,12 +1,12 @@
-import type { Member } from '../../core/membership.js';
-import type { RaftRequest } from '../../core/messages.js';
-import { findMember } from '../../core/node-id.js';
-import { decodePeerReply } from '../../wire/decode.js';
-import { decodeGroupReplies } from '../../wire/groups.js';
-import type { Unreached } from '../../wire/voting-status.js';
-import type { RaftWarning } from '../health/warnings.js';
-import { shortError } from '../short-error.js';
-import type { GateClient, GateOptions } from './client.js';
+import type { Member } from '../../core/membership.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import { findMember } from '../../core/node-id.ts';
+import { decodePeerReply } from '../../wire/decode.ts';
+import { decodeGroupReplies } from '../../wire/groups.ts';
+import type { Unreached } from '../../wire/voting-status.ts';
+import type { RaftWarning } from '../health/warnings.ts';
+import { shortError } from '../short-error.ts';
+import type { GateClient, GateOptions } from './client.ts';
 
 const FAILURES_BEFORE_WARNING = 5;
 

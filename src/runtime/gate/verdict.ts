@@ -1,8 +1,8 @@
 // The deploy gate's verdict, for both `checkVoters` and `raftbeat state --voters`.
-import { nodeIdKey } from '../../core/node-id.js';
-import type { View } from '../../wire/state-view.js';
-import { type Agreement, agreementOf, type Finding, isDepartingLeader } from './agreement.js';
-import { sendProblems, voterExcuses, voterProblems, votersOf } from './voters.js';
+import { nodeIdKey } from '../../core/node-id.ts';
+import type { View } from '../../wire/state-view.ts';
+import { type Agreement, agreementOf, type Finding, isDepartingLeader } from './agreement.ts';
+import { sendProblems, voterExcuses, voterProblems, votersOf } from './voters.ts';
 
 /** How the gate reaches and judges the members. */
 export interface Inquiry {

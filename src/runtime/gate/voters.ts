@@ -1,6 +1,6 @@
-import { isSameNodeId } from '../../core/node-id.js';
-import type { VotingStatus } from '../../wire/voting-status.js';
-import { type Excuses, excusesOf } from './excused-groups.js';
+import { isSameNodeId } from '../../core/node-id.ts';
+import type { VotingStatus } from '../../wire/voting-status.ts';
+import { type Excuses, excusesOf } from './excused-groups.ts';
 
 /** Returns the ids that any of the replies lists as a voter. */
 export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {

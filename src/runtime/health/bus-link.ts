@@ -1,5 +1,5 @@
-import { HiddenGetter } from '../hidden-getter.js';
-import type { Transport } from '../transport.js';
+import { HiddenGetter } from '../hidden-getter.ts';
+import type { Transport } from '../transport.ts';
 
 /** A reason to believe that silent peers may be running. While there is one, health never advises recovery. */
 export interface LinkDoubt {

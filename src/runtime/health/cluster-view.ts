@@ -1,9 +1,9 @@
-import type { AwaitedVoter } from '../../core/joining/founding.js';
-import type { JobFault } from '../../wire/metrics-reply.js';
-import type { LinkDoubt } from './bus-link.js';
-import type { MemberStatus } from './member-status.js';
-import type { PendingHandover } from './waits.js';
-import { SLOW_STORE_CAUSES } from './warnings.js';
+import type { AwaitedVoter } from '../../core/joining/founding.ts';
+import type { JobFault } from '../../wire/metrics-reply.ts';
+import type { LinkDoubt } from './bus-link.ts';
+import type { MemberStatus } from './member-status.ts';
+import type { PendingHandover } from './waits.ts';
+import { SLOW_STORE_CAUSES } from './warnings.ts';
 
 /** The cluster as one node or host sees it. */
 export interface ClusterView {

@@ -1,10 +1,10 @@
-import { canLead } from '../../core/registry/members.js';
-import { compareRevisions } from '../../core/revision.js';
-import { type ClusterView, describeHungStore, type HealthInput, type Votes } from './cluster-view.js';
-import { hasBadMessages, hasData, idsOf, isUnreachable, type MemberStatus } from './member-status.js';
-import { describeRecovery, hasRegistryState } from './recovery-advice.js';
-import { describeHandover } from './waits.js';
-import { supersededText } from './warnings.js';
+import { canLead } from '../../core/registry/members.ts';
+import { compareRevisions } from '../../core/revision.ts';
+import { type ClusterView, describeHungStore, type HealthInput, type Votes } from './cluster-view.ts';
+import { hasBadMessages, hasData, idsOf, isUnreachable, type MemberStatus } from './member-status.ts';
+import { describeRecovery, hasRegistryState } from './recovery-advice.ts';
+import { describeHandover } from './waits.ts';
+import { supersededText } from './warnings.ts';
 
 const SEE_MEMBER = 'If the cluster has no leader, see the health of a member';
 const NO_PEER_ANSWERS = 'No peer answers, so this node may be the one that is cut off';

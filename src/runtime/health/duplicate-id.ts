@@ -1,9 +1,9 @@
-import { RaftError } from '../../core/errors.js';
-import type { RaftRequest } from '../../core/messages.js';
-import { isSameNodeId } from '../../core/node-id.js';
-import { RpcClient } from '../driving/rpc-client.js';
-import { notRunning } from '../errors.js';
-import type { ResolvedRuntimeOptions } from '../options/options.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import { isSameNodeId } from '../../core/node-id.ts';
+import { RpcClient } from '../driving/rpc-client.ts';
+import { notRunning } from '../errors.ts';
+import type { ResolvedRuntimeOptions } from '../options/options.ts';
 
 type DetectorOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'transport' | 'clock' | 'random'>;
 

@@ -1,6 +1,6 @@
-import { leaseMs, MAX_MS, type Timing } from '../../core/timing.js';
-import type { EventLoopDelay } from '../../wire/metrics-reply.js';
-import type { Clock } from '../clock.js';
+import { leaseMs, MAX_MS, type Timing } from '../../core/timing.ts';
+import type { EventLoopDelay } from '../../wire/metrics-reply.ts';
+import type { Clock } from '../clock.ts';
 
 /**
  * Between busy processes, sending a heartbeat and reading its reply takes up to this many event loop

@@ -1,8 +1,8 @@
-import type { Health, JobFault } from '../../wire/metrics-reply.js';
-import { countVotes, describeHungStore, type HealthInput } from './cluster-view.js';
-import { diagnose } from './diagnosis.js';
-import { describeMissing, describeNoVote, idsOf, isUnreachable, type MemberStatus } from './member-status.js';
-import { staleObserverText } from './warnings.js';
+import type { Health, JobFault } from '../../wire/metrics-reply.ts';
+import { countVotes, describeHungStore, type HealthInput } from './cluster-view.ts';
+import { diagnose } from './diagnosis.ts';
+import { describeMissing, describeNoVote, idsOf, isUnreachable, type MemberStatus } from './member-status.ts';
+import { staleObserverText } from './warnings.ts';
 
 interface Assessment {
   readonly failuresTolerated: number | null;

@@ -1,7 +1,7 @@
 // The decoders accept a message without its optional fields, so they cannot notice that a transport's schema
 // lacks one. These checks can, because every release sends certain fields together. Each returns a description
 // of the loss, or null.
-import type { Beat, BeatReply, RaftRequest, Vote, VoteReply } from '../../core/messages.js';
+import type { Beat, BeatReply, RaftRequest, Vote, VoteReply } from '../../core/messages.ts';
 
 /** A default that a schema fills in, such as `round: 0`, counts as absent. */
 export function lostFromRequest(request: RaftRequest): string | null {

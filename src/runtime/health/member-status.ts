@@ -1,7 +1,7 @@
-import type { Member } from '../../core/membership.js';
-import { compareRevisions, type Revision } from '../../core/revision.js';
-import type { EventLoopDelay, PeerProblem } from '../../wire/metrics-reply.js';
-import { REJOIN_STEPS } from './warnings.js';
+import type { Member } from '../../core/membership.ts';
+import { compareRevisions, type Revision } from '../../core/revision.ts';
+import type { EventLoopDelay, PeerProblem } from '../../wire/metrics-reply.ts';
+import { REJOIN_STEPS } from './warnings.ts';
 
 /** The reason why a member cannot vote, even though it is reachable. */
 export type NoVoteReason = 'emptyStore' | 'lostData' | 'removed' | 'groupNotOpen';

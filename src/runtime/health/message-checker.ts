@@ -1,11 +1,11 @@
-import { RaftError } from '../../core/errors.js';
-import type { RaftRequest } from '../../core/messages.js';
-import { isSameNodeId } from '../../core/node-id.js';
-import { otherSender, wrongSenderError } from '../../core/reply-sender.js';
-import type { ResolvedRuntimeOptions } from '../options/options.js';
-import type { RpcStats } from '../reporting/rpc-stats.js';
-import { lostFromExchange, lostFromRequest } from './lost-fields.js';
-import type { RaftWarning } from './warnings.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import { isSameNodeId } from '../../core/node-id.ts';
+import { otherSender, wrongSenderError } from '../../core/reply-sender.ts';
+import type { ResolvedRuntimeOptions } from '../options/options.ts';
+import type { RpcStats } from '../reporting/rpc-stats.ts';
+import { lostFromExchange, lostFromRequest } from './lost-fields.ts';
+import type { RaftWarning } from './warnings.ts';
 
 const REPEAT_WARNING_MS = 600_000;
 

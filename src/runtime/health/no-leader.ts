@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.js';
+import type { Clock } from '../clock.ts';
 
 // The following delays are in election timeouts. Most elections succeed within one timeout, and need neither
 // a diagnosis nor a warning.

@@ -1,9 +1,9 @@
-import type { PeerProblem } from '../../wire/metrics-reply.js';
-import { decodeVotingStatus, type VotingStatus } from '../../wire/voting-status.js';
-import type { Clock } from '../clock.js';
-import { RpcClient } from '../driving/rpc-client.js';
-import { notRunning, toRaftError } from '../errors.js';
-import type { ResolvedRuntimeOptions } from '../options/options.js';
+import type { PeerProblem } from '../../wire/metrics-reply.ts';
+import { decodeVotingStatus, type VotingStatus } from '../../wire/voting-status.ts';
+import type { Clock } from '../clock.ts';
+import { RpcClient } from '../driving/rpc-client.ts';
+import { notRunning, toRaftError } from '../errors.ts';
+import type { ResolvedRuntimeOptions } from '../options/options.ts';
 
 /** A peer's reply to the last poll, or the reason why there was none. */
 export type PollResult =

@@ -1,14 +1,14 @@
-import { isSameNodeId } from '../../core/node-id.js';
-import type { PeerProblem } from '../../wire/metrics-reply.js';
-import type { VotingStatus } from '../../wire/voting-status.js';
+import { isSameNodeId } from '../../core/node-id.ts';
+import type { PeerProblem } from '../../wire/metrics-reply.ts';
+import type { VotingStatus } from '../../wire/voting-status.ts';
 import {
   hasBadMessages,
   hasData,
   hasNewerData,
   type MemberStatus,
   type NoVoteReason,
-} from './member-status.js';
-import type { PollResult } from './peer-poller.js';
+} from './member-status.ts';
+import type { PollResult } from './peer-poller.ts';
 
 /** Updates the status of `peer` from a poll, which is more recent and more specific than election traffic. */
 export function withPollResult(

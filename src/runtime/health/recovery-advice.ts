@@ -1,6 +1,6 @@
-import { compareRevisions, NO_REVISION } from '../../core/revision.js';
-import type { ClusterView, Votes } from './cluster-view.js';
-import { hasData, idsOf, type MemberStatus } from './member-status.js';
+import { compareRevisions, NO_REVISION } from '../../core/revision.ts';
+import type { ClusterView, Votes } from './cluster-view.ts';
+import { hasData, idsOf, type MemberStatus } from './member-status.ts';
 
 /** Nodes that kept their old stores could elect a second leader. */
 const ADD_THE_OTHERS =

@@ -1,8 +1,8 @@
-import type { RaftError } from '../../core/errors.js';
-import type { RaftRequest } from '../../core/messages.js';
-import { byteLength } from '../../wire/byte-length.js';
-import { MESSAGE_FRAME_BYTES } from '../../wire/limits.js';
-import type { Clock } from '../clock.js';
+import type { RaftError } from '../../core/errors.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import { byteLength } from '../../wire/byte-length.ts';
+import { MESSAGE_FRAME_BYTES } from '../../wire/limits.ts';
+import type { Clock } from '../clock.ts';
 
 /** Random loss is unlikely to hit this many large messages in a row, and to spare a small one after each. */
 const ROUNDS = 5;

@@ -2,10 +2,10 @@
 // because both ways around the pool are worse. Synchronous calls would block the service on a stalled volume. A
 // worker thread costs every node 10 MB, leaks a thread per Jest file and bypasses mocks of `fs`. In that thread, a
 // stalled sync also delays the lock's heartbeat, which can lose an acknowledged write.
-import type { Timing } from '../../core/timing.js';
-import { type Clock, systemClock } from '../clock.js';
-import { JITTER_MS, QUIET_MS } from './event-loop.js';
-import type { RaftWarning } from './warnings.js';
+import type { Timing } from '../../core/timing.ts';
+import { type Clock, systemClock } from '../clock.ts';
+import { JITTER_MS, QUIET_MS } from './event-loop.ts';
+import type { RaftWarning } from './warnings.ts';
 
 /** A task may wait this part of the election timeout. Each save of an election makes up to nine calls in a row. */
 const TOLERATED_SHARE = 1 / 25;

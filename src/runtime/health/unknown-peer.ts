@@ -1,6 +1,6 @@
-import { MAX_IP_LENGTH } from '../../core/membership.js';
-import { Fields } from '../../wire/fields.js';
-import { REJOIN_STEPS } from './warnings.js';
+import { MAX_IP_LENGTH } from '../../core/membership.ts';
+import { Fields } from '../../wire/fields.ts';
+import { REJOIN_STEPS } from './warnings.ts';
 
 /**
  * How many unknown senders to report. The limit is needed because, without a secret, a client can use any

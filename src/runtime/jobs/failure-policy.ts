@@ -1,6 +1,6 @@
-import { JobFailover } from './job-failover.js';
-import type { JobFailures } from './job-failures.js';
-import type { Election, JobOwner, JobRunnerOptions, LeaderContext, RunningAttempt } from './types.js';
+import { JobFailover } from './job-failover.ts';
+import type { JobFailures } from './job-failures.ts';
+import type { Election, JobOwner, JobRunnerOptions, LeaderContext, RunningAttempt } from './types.ts';
 
 const LEADERSHIP_STAYS =
   '. The job has failed on every instance that could take over, so leadership stays here; if another instance has recovered, call resign()';

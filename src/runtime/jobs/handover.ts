@@ -1,7 +1,7 @@
-import { systemClock } from '../clock.js';
-import { warnOnExit } from '../process/exit-warnings.js';
-import type { RunningJobs } from './running-jobs.js';
-import type { JobOwner, JobRunnerOptions } from './types.js';
+import { systemClock } from '../clock.ts';
+import { warnOnExit } from '../process/exit-warnings.ts';
+import type { RunningJobs } from './running-jobs.ts';
+import type { JobOwner, JobRunnerOptions } from './types.ts';
 
 type HandoverOwner = Pick<JobOwner, 'label' | 'warn'>;
 

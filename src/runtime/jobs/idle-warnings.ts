@@ -1,8 +1,8 @@
-import { RaftError } from '../../core/errors.js';
-import type { JobFault } from '../../wire/metrics-reply.js';
-import type { EndedJobs } from './ended-jobs.js';
-import type { FailedJobs } from './failed-jobs.js';
-import type { JobOwner, JobRunnerOptions } from './types.js';
+import { RaftError } from '../../core/errors.ts';
+import type { JobFault } from '../../wire/metrics-reply.ts';
+import type { EndedJobs } from './ended-jobs.ts';
+import type { FailedJobs } from './failed-jobs.ts';
+import type { JobOwner, JobRunnerOptions } from './types.ts';
 
 /** How often the warning about a hung job is repeated. Nothing else would remind an operator of it. */
 export const REPEAT_MS: number = 60_000;

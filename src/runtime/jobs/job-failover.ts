@@ -1,5 +1,5 @@
-import { Turns } from './turns.js';
-import type { Election, JobOwner, JobRunnerOptions } from './types.js';
+import { Turns } from './turns.ts';
+import type { Election, JobOwner, JobRunnerOptions } from './types.ts';
 
 /**
  * Sets the cooldown between failovers. A failover interrupts the healthy jobs too, so the cooldown is the

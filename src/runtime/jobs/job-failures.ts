@@ -1,6 +1,6 @@
-import type { Timing } from '../../core/timing.js';
-import { isGoodRun } from './turns.js';
-import type { LeaderContext, RunningAttempt } from './types.js';
+import type { Timing } from '../../core/timing.ts';
+import { isGoodRun } from './turns.ts';
+import type { LeaderContext, RunningAttempt } from './types.ts';
 
 /** The shortest retry backoff, in election timeouts. */
 const MIN_BACKOFF = 2;

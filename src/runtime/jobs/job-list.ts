@@ -1,5 +1,5 @@
-import type { CommonMetrics, JobStatus } from '../../wire/metrics-reply.js';
-import { MAX_LISTED_JOBS } from '../../wire/schedules.js';
+import type { CommonMetrics, JobStatus } from '../../wire/metrics-reply.ts';
+import { MAX_LISTED_JOBS } from '../../wire/schedules.ts';
 
 /** Returns the `jobs` field of the metrics, for a node's runner or for groups. */
 export function listJobs(

@@ -1,4 +1,4 @@
-import type { JobFunction } from './types.js';
+import type { JobFunction } from './types.ts';
 
 const MAX_LENGTH = 256;
 const UNNAMED = 'unnamed';

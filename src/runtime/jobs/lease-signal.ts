@@ -1,5 +1,5 @@
-import { RaftError } from '../../core/errors.js';
-import { detached } from '../process/async-context.js';
+import { RaftError } from '../../core/errors.ts';
+import { detached } from '../process/async-context.ts';
 
 /**
  * An `AbortController` whose signal rechecks, on every read, whether it should be aborted. This is needed

@@ -1,6 +1,6 @@
-import { type Clock, systemClock } from '../clock.js';
-import { warnOfLeasedRun } from '../process/exit-warnings.js';
-import { RunningJobs } from './running-jobs.js';
+import { type Clock, systemClock } from '../clock.ts';
+import { warnOfLeasedRun } from '../process/exit-warnings.ts';
+import { RunningJobs } from './running-jobs.ts';
 
 /** Aborts a run's signal, and ends its run lease. */
 type Abort = (reason: string) => void;

@@ -1,5 +1,5 @@
-import type { Clock } from '../clock.js';
-import { createContextStorage } from '../process/async-context.js';
+import type { Clock } from '../clock.ts';
+import { createContextStorage } from '../process/async-context.ts';
 
 /** One invocation of a job function. */
 interface Invocation {

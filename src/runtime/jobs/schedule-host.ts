@@ -1,10 +1,10 @@
-import type { CommonMetrics, JobFault, ScheduleAttempt, ScheduleStatus } from '../../wire/metrics-reply.js';
-import type { UnreadableState } from '../../wire/schedules.js';
-import type { RaftWarning } from '../health/warnings.js';
-import type { ResolvedRuntimeOptions } from '../options/options.js';
-import type { ScheduleLog } from '../reporting/reporter.js';
-import { LeasedRuns } from './leased-runs.js';
-import type { Task, TaskHooks } from './types.js';
+import type { CommonMetrics, JobFault, ScheduleAttempt, ScheduleStatus } from '../../wire/metrics-reply.ts';
+import type { UnreadableState } from '../../wire/schedules.ts';
+import type { RaftWarning } from '../health/warnings.ts';
+import type { ResolvedRuntimeOptions } from '../options/options.ts';
+import type { ScheduleLog } from '../reporting/reporter.ts';
+import { LeasedRuns } from './leased-runs.ts';
+import type { Task, TaskHooks } from './types.ts';
 
 export interface RerunOptions {
   readonly scheduledAt?: Date | undefined;

@@ -1,8 +1,8 @@
-import type { RaftError } from '../../core/errors.js';
-import type { JobFault } from '../../wire/metrics-reply.js';
-import type { ResolvedRuntimeOptions } from '../options/options.js';
-import type { Waiters } from '../waiters.js';
-import type { RunningJobs } from './running-jobs.js';
+import type { RaftError } from '../../core/errors.ts';
+import type { JobFault } from '../../wire/metrics-reply.ts';
+import type { ResolvedRuntimeOptions } from '../options/options.ts';
+import type { Waiters } from '../waiters.ts';
+import type { RunningJobs } from './running-jobs.ts';
 
 /** The argument of a `whileLeader` job, and the result of `elect`. */
 export interface LeaderContext {

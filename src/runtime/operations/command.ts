@@ -3,11 +3,11 @@
 // The reply contains the application's errors, so a node refuses the request unless the transport has attached
 // an authorized client to it. The client is stored under a symbol, which no message from the network can
 // contain. A transport or wrapper that knows nothing of this therefore refuses the command, too.
-import type { ErrorReply } from '../../core/errors.js';
-import type { RaftReply } from '../../wire/replies.js';
-import type { JobsReport, SchedulesReply, SchedulesRequest } from '../../wire/schedules.js';
-import type { Receive } from '../transport.js';
-import type { Client, Operations } from './operations.js';
+import type { ErrorReply } from '../../core/errors.ts';
+import type { RaftReply } from '../../wire/replies.ts';
+import type { JobsReport, SchedulesReply, SchedulesRequest } from '../../wire/schedules.ts';
+import type { Receive } from '../transport.ts';
+import type { Client, Operations } from './operations.ts';
 
 /** The symbol is registered, because the transport may belong to another copy of the package. */
 const GRANT = Symbol.for('raftbeat: schedules grant');

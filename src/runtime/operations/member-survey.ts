@@ -1,12 +1,12 @@
-import { isSameNodeId } from '../../core/node-id.js';
-import type { HostMetrics, RaftMetrics } from '../../wire/metrics-reply.js';
-import type { MembersReport } from '../../wire/schedules.js';
-import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../../wire/voting-status.js';
-import type { Clock } from '../clock.js';
-import { RpcClient } from '../driving/rpc-client.js';
-import { isSilence } from '../health/member-status.js';
-import type { ResolvedRuntimeOptions } from '../options/options.js';
-import { shortError } from '../short-error.js';
+import { isSameNodeId } from '../../core/node-id.ts';
+import type { HostMetrics, RaftMetrics } from '../../wire/metrics-reply.ts';
+import type { MembersReport } from '../../wire/schedules.ts';
+import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../../wire/voting-status.ts';
+import type { Clock } from '../clock.ts';
+import { RpcClient } from '../driving/rpc-client.ts';
+import { isSilence } from '../health/member-status.ts';
+import type { ResolvedRuntimeOptions } from '../options/options.ts';
+import { shortError } from '../short-error.ts';
 
 /** The page waits for these requests, and calls itself stale after three seconds. */
 const MAX_WAIT_MS = 2_000;

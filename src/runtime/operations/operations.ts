@@ -1,7 +1,7 @@
 // Reports on the jobs of an elector or a host, and performs an operator's actions on its schedules. The
 // dashboard, the status page and the admin command all end up here, after they have authorized the client.
-import { RaftError, type RaftErrorCode } from '../../core/errors.js';
-import { errorReply } from '../../wire/error-reply.js';
+import { RaftError, type RaftErrorCode } from '../../core/errors.ts';
+import { errorReply } from '../../wire/error-reply.ts';
 import {
   type ActionReply,
   decodeSchedulesRequest,
@@ -9,13 +9,13 @@ import {
   type ScheduleAction,
   type SchedulesReply,
   type SchedulesRequest,
-} from '../../wire/schedules.js';
-import type { RaftWarning } from '../health/warnings.js';
-import type { HostedSchedule, Scheduling } from '../jobs/schedule-host.js';
-import { detached } from '../process/async-context.js';
-import { reasonOf } from '../reason.js';
-import { printable } from '../reporting/printable.js';
-import { type InstanceView, reportOf } from './report.js';
+} from '../../wire/schedules.ts';
+import type { RaftWarning } from '../health/warnings.ts';
+import type { HostedSchedule, Scheduling } from '../jobs/schedule-host.ts';
+import { detached } from '../process/async-context.ts';
+import { reasonOf } from '../reason.ts';
+import { printable } from '../reporting/printable.ts';
+import { type InstanceView, reportOf } from './report.ts';
 
 const MAX_SUGGESTED_NAMES = 5;
 const MAX_QUOTED_LENGTH = 100;

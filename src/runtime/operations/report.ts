@@ -1,8 +1,8 @@
-import type { HostMetrics, JobFault, RaftMetrics, ScheduleAttempt } from '../../wire/metrics-reply.js';
-import type { JobsReport, ScheduleReport } from '../../wire/schedules.js';
-import { withoutColors } from '../color-codes.js';
-import { redactFault, redactJobErrors } from '../health/health.js';
-import type { HostedSchedule } from '../jobs/schedule-host.js';
+import type { HostMetrics, JobFault, RaftMetrics, ScheduleAttempt } from '../../wire/metrics-reply.ts';
+import type { JobsReport, ScheduleReport } from '../../wire/schedules.ts';
+import { withoutColors } from '../color-codes.ts';
+import { redactFault, redactJobErrors } from '../health/health.ts';
+import type { HostedSchedule } from '../jobs/schedule-host.ts';
 
 /** The part of a report that does not depend on the client. Its `jobFaults` may include those of schedules. */
 export type InstanceView = Omit<JobsReport, 'nowMs' | 'errors' | 'schedules'>;

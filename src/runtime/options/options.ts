@@ -1,15 +1,15 @@
-import { checkOption, RaftError } from '../../core/errors.js';
-import { checkIp, type Member, Membership } from '../../core/membership.js';
-import { isSameNodeId } from '../../core/node-id.js';
-import { MAX_MS, resolveTiming, type Timing } from '../../core/timing.js';
-import { type Clock, systemClock } from '../clock.js';
-import { refuseOutsideDevelopment } from '../development.js';
-import type { RaftWarning } from '../health/warnings.js';
-import { ownProcess } from '../process/own-process.js';
-import type { Logger, LoggerOption, MessageLogger } from '../reporting/logger.js';
-import { withFields, withFieldsFirst } from '../reporting/logger-adapters.js';
-import type { Transport } from '../transport.js';
-import { checkUnknownOptions, memberWarnings } from './unknown-options.js';
+import { checkOption, RaftError } from '../../core/errors.ts';
+import { checkIp, type Member, Membership } from '../../core/membership.ts';
+import { isSameNodeId } from '../../core/node-id.ts';
+import { MAX_MS, resolveTiming, type Timing } from '../../core/timing.ts';
+import { type Clock, systemClock } from '../clock.ts';
+import { refuseOutsideDevelopment } from '../development.ts';
+import type { RaftWarning } from '../health/warnings.ts';
+import { ownProcess } from '../process/own-process.ts';
+import type { Logger, LoggerOption, MessageLogger } from '../reporting/logger.ts';
+import { withFields, withFieldsFirst } from '../reporting/logger-adapters.ts';
+import type { Transport } from '../transport.ts';
+import { checkUnknownOptions, memberWarnings } from './unknown-options.ts';
 
 export const DEFAULT_HANDOVER_MS = 5_000;
 

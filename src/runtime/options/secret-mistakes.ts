@@ -1,5 +1,5 @@
 // The one list of mistakes in secrets and tokens, wherever they come from.
-import { refuseOutsideDevelopment } from '../development.js';
+import { refuseOutsideDevelopment } from '../development.ts';
 
 interface Mistake {
   readonly cause: string;

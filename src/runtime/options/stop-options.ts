@@ -1,4 +1,4 @@
-import { checkUnknownOptions } from './unknown-options.js';
+import { checkUnknownOptions } from './unknown-options.ts';
 
 /** Options of `stop()` on a node, host or replica. */
 export interface StopOptions {

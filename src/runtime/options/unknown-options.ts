@@ -1,8 +1,8 @@
 // An unknown option is an error, because ignoring one such as `ifVersion` can lose data. Members and discovered
 // peers are data, which may carry the application's own fields, so theirs cause only a warning.
-import { RaftError } from '../../core/errors.js';
-import type { Member } from '../../core/membership.js';
-import type { RaftWarning } from '../health/warnings.js';
+import { RaftError } from '../../core/errors.ts';
+import type { Member } from '../../core/membership.ts';
+import type { RaftWarning } from '../health/warnings.ts';
 
 const MAX_REPORTED = 100;
 const reported = new Set<string>();

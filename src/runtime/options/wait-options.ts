@@ -1,5 +1,5 @@
-import type { WaitOptions } from '../jobs/types.js';
-import { checkUnknownOptions } from './unknown-options.js';
+import type { WaitOptions } from '../jobs/types.ts';
+import { checkUnknownOptions } from './unknown-options.ts';
 
 /** Returns the signal among the options of `method`. @throws RaftError `BAD_OPTION` for any other option */
 export function signalOf(method: string, options: WaitOptions | undefined): AbortSignal | undefined {

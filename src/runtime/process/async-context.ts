@@ -2,8 +2,8 @@
  * Keeps the application's `AsyncLocalStorage` contexts out of the library. Browsers have no such contexts.
  */
 
-import { builtInModule } from '../../workarounds/built-in-modules.js';
-import { clearAsyncContext } from '../../workarounds/clear-async-context.js';
+import { builtInModule } from '../../workarounds/built-in-modules.ts';
+import { clearAsyncContext } from '../../workarounds/clear-async-context.ts';
 
 interface AsyncResource {
   runInAsyncScope<T>(work: () => T): T;

@@ -1,7 +1,7 @@
 // ts-node-dev and node-dev add a SIGTERM listener that exits only if it is the only one. raftbeat leaves the exit
 // to that listener in turn, so the process stays alive without its jobs, and the tool never restarts it.
-import { printNow } from './exit-warnings.js';
-import type { Process } from './own-process.js';
+import { printNow } from './exit-warnings.ts';
+import type { Process } from './own-process.ts';
 
 const DELAY_MS = 5_000;
 

@@ -3,14 +3,14 @@
  * also handles the signal, exiting is left to its handler.
  */
 
-import { RaftError } from '../../core/errors.js';
-import { builtInModule } from '../../workarounds/built-in-modules.js';
-import { signalExitListeners } from '../../workarounds/signal-exit.js';
-import type { Clock } from '../clock.js';
-import { reasonOf } from '../reason.js';
-import { hintIfStillAlive } from './exit-hint.js';
-import { printNow, warnIfOrphaned } from './exit-warnings.js';
-import { ownProcess, type Process } from './own-process.js';
+import { RaftError } from '../../core/errors.ts';
+import { builtInModule } from '../../workarounds/built-in-modules.ts';
+import { signalExitListeners } from '../../workarounds/signal-exit.ts';
+import type { Clock } from '../clock.ts';
+import { reasonOf } from '../reason.ts';
+import { hintIfStillAlive } from './exit-hint.ts';
+import { printNow, warnIfOrphaned } from './exit-warnings.ts';
+import { ownProcess, type Process } from './own-process.ts';
 
 type Stop = () => Promise<void>;
 

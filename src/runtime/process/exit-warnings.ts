@@ -1,6 +1,6 @@
 // Warns about a process that exits while a node or host still has work to finish.
-import { builtInModule } from '../../workarounds/built-in-modules.js';
-import { ownProcess } from './own-process.js';
+import { builtInModule } from '../../workarounds/built-in-modules.ts';
+import { ownProcess } from './own-process.ts';
 
 interface Unfinished {
   readonly name: string;

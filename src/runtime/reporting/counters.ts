@@ -1,9 +1,9 @@
-import { RaftError, type RaftErrorCode } from '../../core/errors.js';
-import type { LeaderLostEvent, MakeLeaderEvent, StateChangeEvent } from '../../core/events.js';
-import type { CommonMetrics, LeaderChange, Tally } from '../../wire/metrics-reply.js';
-import type { Clock } from '../clock.js';
-import { StoreWatch } from '../store/store-watch.js';
-import { RpcStats } from './rpc-stats.js';
+import { RaftError, type RaftErrorCode } from '../../core/errors.ts';
+import type { LeaderLostEvent, MakeLeaderEvent, StateChangeEvent } from '../../core/events.ts';
+import type { CommonMetrics, LeaderChange, Tally } from '../../wire/metrics-reply.ts';
+import type { Clock } from '../clock.ts';
+import { StoreWatch } from '../store/store-watch.ts';
+import { RpcStats } from './rpc-stats.ts';
 
 const MAX_CHANGES = 20;
 

@@ -1,4 +1,4 @@
-import { HiddenGetter } from '../hidden-getter.js';
+import { HiddenGetter } from '../hidden-getter.ts';
 
 /** Set on a listener that only forwards events. It tells whether anything receives them at the moment. */
 export const HAS_SUBSCRIBERS: HiddenGetter<boolean> = new HiddenGetter('has subscribers');

@@ -1,5 +1,5 @@
 // Turns each kind of logger that the `logger` option accepts into a `Logger`.
-import type { LogFields, Logger, MessageLogger } from './logger.js';
+import type { LogFields, Logger, MessageLogger } from './logger.ts';
 
 type Level = keyof Logger;
 type Winston = Record<Level, (messageOrEntry: string | object, fields?: LogFields) => unknown>;

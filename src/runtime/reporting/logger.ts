@@ -1,5 +1,5 @@
-import type { Clock } from '../clock.js';
-import { RateLimiter, type Source } from './rate-limiter.js';
+import type { Clock } from '../clock.ts';
+import { RateLimiter, type Source } from './rate-limiter.ts';
 
 /** The structured fields of a log entry. */
 export interface LogFields {

@@ -1,5 +1,5 @@
-import type { RaftCore } from '../../core/core.js';
-import type { LeaderLostEvent } from '../../core/events.js';
+import type { RaftCore } from '../../core/core.ts';
+import type { LeaderLostEvent } from '../../core/events.ts';
 
 /** Why each leader was lost. A reason completes the log line "... is no longer the leader, because". */
 export const LOSS_REASONS: WeakMap<LeaderLostEvent, string> = new WeakMap();

@@ -1,5 +1,5 @@
 // Keeps untrusted text, such as a job's error, from controlling a terminal or forging a log entry.
-import { withoutColors } from '../color-codes.js';
+import { withoutColors } from '../color-codes.ts';
 
 /** Matches control characters, line separators, and the characters that reorder text. */
 export const UNPRINTABLE: RegExp = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]+/gu;

@@ -1,12 +1,12 @@
 // What a logger and stderr may learn about an error or a warning. Neither gets the cause itself, because database
 // and broker clients attach credentials to their error objects.
-import type { RaftError } from '../../core/errors.js';
-import { jobSubjectIn } from '../../wire/phrases.js';
-import { withoutColors } from '../color-codes.js';
-import { errorField } from '../errors.js';
-import type { RaftWarning } from '../health/warnings.js';
-import { maskUrls } from '../short-error.js';
-import type { Source } from './rate-limiter.js';
+import type { RaftError } from '../../core/errors.ts';
+import { jobSubjectIn } from '../../wire/phrases.ts';
+import { withoutColors } from '../color-codes.ts';
+import { errorField } from '../errors.ts';
+import type { RaftWarning } from '../health/warnings.ts';
+import { maskUrls } from '../short-error.ts';
+import type { Source } from './rate-limiter.ts';
 
 export type Problem = RaftError | RaftWarning;
 

@@ -1,5 +1,5 @@
 // The rate limit that a logger and stderr share. "Limits on reports" in protocol.md specifies it.
-import type { Clock } from '../clock.js';
+import type { Clock } from '../clock.ts';
 
 const WINDOW_MS = 10_000;
 /** The limit for one job in one group, or for the entries that concern no job. */

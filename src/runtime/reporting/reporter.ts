@@ -1,13 +1,13 @@
-import type { RaftError } from '../../core/errors.js';
-import type { LeaderLostEvent, MakeLeaderEvent } from '../../core/events.js';
-import { createDebug } from '../../workarounds/esbuild/debug.js';
-import type { Clock } from '../clock.js';
-import { HiddenGetter } from '../hidden-getter.js';
-import { type AttemptFields, type LogFields, type Logger, LogWriter } from './logger.js';
-import { LOSS_REASONS } from './loss-reason.js';
-import { printable } from './printable.js';
-import { messageOf, type Problem, sourceOf, stackOf } from './problem.js';
-import { StderrFallback } from './stderr-fallback.js';
+import type { RaftError } from '../../core/errors.ts';
+import type { LeaderLostEvent, MakeLeaderEvent } from '../../core/events.ts';
+import { createDebug } from '../../workarounds/esbuild/debug.ts';
+import type { Clock } from '../clock.ts';
+import { HiddenGetter } from '../hidden-getter.ts';
+import { type AttemptFields, type LogFields, type Logger, LogWriter } from './logger.ts';
+import { LOSS_REASONS } from './loss-reason.ts';
+import { printable } from './printable.ts';
+import { messageOf, type Problem, sourceOf, stackOf } from './problem.ts';
+import { StderrFallback } from './stderr-fallback.ts';
 
 const debug = createDebug('raftbeat:node');
 

@@ -1,6 +1,6 @@
-import type { RaftError, RaftErrorCode } from '../../core/errors.js';
-import type { Draft, RaftRequest } from '../../core/messages.js';
-import type { CommonMetrics, LinkMetrics, ReceivedMetrics, SentMetrics } from '../../wire/metrics-reply.js';
+import type { RaftError, RaftErrorCode } from '../../core/errors.ts';
+import type { Draft, RaftRequest } from '../../core/messages.ts';
+import type { CommonMetrics, LinkMetrics, ReceivedMetrics, SentMetrics } from '../../wire/metrics-reply.ts';
 
 type RequestType = RaftRequest['type'];
 type Failure = Pick<RaftError, 'code' | 'message'>;

@@ -1,9 +1,9 @@
-import type { RaftErrorCode } from '../../core/errors.js';
-import type { Clock } from '../clock.js';
-import type { RaftWarning } from '../health/warnings.js';
-import { printable } from './printable.js';
-import { framesOf, identityOf, messageOf, type Problem, sourceOf } from './problem.js';
-import { RateLimiter } from './rate-limiter.js';
+import type { RaftErrorCode } from '../../core/errors.ts';
+import type { Clock } from '../clock.ts';
+import type { RaftWarning } from '../health/warnings.ts';
+import { printable } from './printable.ts';
+import { framesOf, identityOf, messageOf, type Problem, sourceOf } from './problem.ts';
+import { RateLimiter } from './rate-limiter.ts';
 
 /** Advice for errors that need an operator. */
 const ADVICE: Readonly<Partial<Record<string, string>>> = {

@@ -1,7 +1,7 @@
-import type { StoredState } from '../../core/outputs.js';
-import type { DataChanges } from '../../core/registry/datum.js';
-import { copyChanges, RegistryState } from './registry-state.js';
-import type { RaftStore, Stored } from './store.js';
+import type { StoredState } from '../../core/outputs.ts';
+import type { DataChanges } from '../../core/registry/datum.ts';
+import { copyChanges, RegistryState } from './registry-state.ts';
+import type { RaftStore, Stored } from './store.ts';
 
 /**
  * A store that lasts only as long as this object. After a process restart the node has lost its term and

@@ -1,9 +1,9 @@
-import { RaftError } from '../../core/errors.js';
-import { findMember } from '../../core/node-id.js';
-import type { StoredState } from '../../core/outputs.js';
-import { type Base, NO_DATA, type StoredData, type StoredDatum } from '../../core/registry/datum.js';
-import { Datums } from '../../core/registry/datums.js';
-import { decodeMembers, encodeMembers, MEMBERS_KEY } from '../../core/registry/members.js';
+import { RaftError } from '../../core/errors.ts';
+import { findMember } from '../../core/node-id.ts';
+import type { StoredState } from '../../core/outputs.ts';
+import { type Base, NO_DATA, type StoredData, type StoredDatum } from '../../core/registry/datum.ts';
+import { Datums } from '../../core/registry/datums.ts';
+import { decodeMembers, encodeMembers, MEMBERS_KEY } from '../../core/registry/members.ts';
 
 /**
  * An upper bound on the number of changes that this store may have missed: ten thousand per second for three

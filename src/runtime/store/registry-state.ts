@@ -1,4 +1,4 @@
-import { assert } from '../../core/errors.js';
+import { assert } from '../../core/errors.ts';
 import {
   type Base,
   type Batch,
@@ -8,8 +8,8 @@ import {
   NO_DATA,
   type StoredData,
   type StoredDatum,
-} from '../../core/registry/datum.js';
-import { sizeOfOp } from '../../core/registry/datums.js';
+} from '../../core/registry/datum.ts';
+import { sizeOfOp } from '../../core/registry/datums.ts';
 
 /** How many datums to copy before yielding to the event loop. */
 const COPIED_AT_ONCE = 2_000;

@@ -1,6 +1,6 @@
-import type { Clock } from '../clock.js';
-import { SLOW_STORE_CAUSES } from '../health/warnings.js';
-import { WARN_AFTER_MS } from '../stop-transport.js';
+import type { Clock } from '../clock.ts';
+import { SLOW_STORE_CAUSES } from '../health/warnings.ts';
+import { WARN_AFTER_MS } from '../stop-transport.ts';
 
 type Method = 'open' | 'save' | 'close';
 

@@ -1,6 +1,6 @@
-import type { RaftError } from '../../core/errors.js';
-import type { StoredState } from '../../core/outputs.js';
-import type { DataChanges, StoredData } from '../../core/registry/datum.js';
+import type { RaftError } from '../../core/errors.ts';
+import type { StoredState } from '../../core/outputs.ts';
+import type { DataChanges, StoredData } from '../../core/registry/datum.ts';
 
 /** The contents of a store. `data` is absent if no registry data was ever saved. */
 export interface Stored extends StoredState {

@@ -1,8 +1,8 @@
 // Keeps a static member list from dropping the voters that could elect a second leader. See "Stored voters" in
 // protocol.md.
-import type { Membership } from '../../core/membership.js';
-import { findMember } from '../../core/node-id.js';
-import { refuseOutsideDevelopment } from '../development.js';
+import type { Membership } from '../../core/membership.ts';
+import { findMember } from '../../core/node-id.ts';
+import { refuseOutsideDevelopment } from '../development.ts';
 
 /** The ids of the voters with which a store was last used. Undefined if they are unknown. */
 export type Voters = readonly string[] | undefined;

@@ -1,5 +1,5 @@
-import type { Clock } from '../../runtime/clock.js';
-import type { Calendar } from './calendar.js';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Calendar } from './calendar.ts';
 
 /**
  * How many scheduled times to compute per turn of the event loop, so that a long backlog does not delay

@@ -1,12 +1,12 @@
 import { Cron } from 'croner';
-import { checkOption, RaftError, shortText } from '../../core/errors.js';
-import { reasonOf } from '../../runtime/reason.js';
-import { formatInterval, isInterval, multiplesBackwards, nextMultiple, parseInterval } from './interval.js';
-import { hasFixedLateTime, midnightGapTick } from './midnight-gap.js';
-import { findOtherDialect, findYearField } from './misreads.js';
-import { plainSpelling } from './spellings.js';
-import { wrappingRangeAdvice } from './wrapping-range.js';
-import { steadyOffsetMs } from './zone-offset.js';
+import { checkOption, RaftError, shortText } from '../../core/errors.ts';
+import { reasonOf } from '../../runtime/reason.ts';
+import { formatInterval, isInterval, multiplesBackwards, nextMultiple, parseInterval } from './interval.ts';
+import { hasFixedLateTime, midnightGapTick } from './midnight-gap.ts';
+import { findOtherDialect, findYearField } from './misreads.ts';
+import { plainSpelling } from './spellings.ts';
+import { wrappingRangeAdvice } from './wrapping-range.ts';
+import { steadyOffsetMs } from './zone-offset.ts';
 
 /**
  * Caches recently computed scheduled times for all calendars. Each computation parses the expression, and

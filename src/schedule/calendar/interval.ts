@@ -1,6 +1,6 @@
 // Reads and writes the `@every 1h30m` form of the `cron` option.
-import { checkOption } from '../../core/errors.js';
-import { DAY_MS } from './zone-offset.js';
+import { checkOption } from '../../core/errors.ts';
+import { DAY_MS } from './zone-offset.ts';
 
 const UNIT_MS = { d: DAY_MS, h: 3_600_000, m: 60_000, s: 1_000 } as const;
 const MAX_DAYS = 36_500;

@@ -1,7 +1,7 @@
 // Works around a croner bug. If daylight saving time skips the last hour of a day, as in America/Nuuk, croner
 // drops a fixed time in that hour instead of moving it.
 
-import { DAY_MS, offsetMs, steadyOffsetMs } from './zone-offset.js';
+import { DAY_MS, offsetMs, steadyOffsetMs } from './zone-offset.ts';
 
 /**
  * Whether `cron` has a fixed time (no wildcard or step) in the last hour of a day. The distinction matters

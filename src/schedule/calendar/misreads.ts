@@ -1,8 +1,8 @@
 // Finds the cron expressions and time zones that other schedulers read differently. `Calendar` does not refuse
 // them, because it must read every expression that was ever stored.
-import { RaftError } from '../../core/errors.js';
-import { isInterval } from './interval.js';
-import { abbreviationProblem } from './zone-abbreviations.js';
+import { RaftError } from '../../core/errors.ts';
+import { isInterval } from './interval.ts';
+import { abbreviationProblem } from './zone-abbreviations.ts';
 
 const WEEKDAYS: readonly string[] = ['SUN', 'MON', 'TUE', 'WED', 'THU', 'FRI', 'SAT'];
 

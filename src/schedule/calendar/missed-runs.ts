@@ -1,5 +1,5 @@
-import type { Runs } from '../state/state.js';
-import type { Calendar } from './calendar.js';
+import type { Runs } from '../state/state.ts';
+import type { Calendar } from './calendar.ts';
 
 /** At most this many scheduled times of two calendars are compared, because that blocks the event loop. */
 export const MAX_COMPARED_TICKS = 100;

@@ -1,5 +1,5 @@
 // Rewrites the spellings of other cron libraries into those that croner parses.
-import { findShiftedFields } from './misreads.js';
+import { findShiftedFields } from './misreads.ts';
 
 const ALIASES: ReadonlyMap<string, string> = new Map([
   ['@secondly', '* * * * * *'],

@@ -1,8 +1,8 @@
-import { Calendar } from '../calendar/calendar.js';
-import { MAX_COMPARED_TICKS } from '../calendar/missed-runs.js';
-import type { Registration } from '../registration.js';
-import type { State } from '../state/state.js';
-import { runsOf } from './reports.js';
+import { Calendar } from '../calendar/calendar.ts';
+import { MAX_COMPARED_TICKS } from '../calendar/missed-runs.ts';
+import type { Registration } from '../registration.ts';
+import type { State } from '../state/state.ts';
+import { runsOf } from './reports.ts';
 
 interface Before {
   readonly state: State;

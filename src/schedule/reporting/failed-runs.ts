@@ -1,4 +1,4 @@
-import type { RaftWarning } from '../../runtime/health/warnings.js';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
 
 const LIMIT = 3;
 

@@ -1,6 +1,6 @@
-import { REPEAT_MS } from '../../runtime/jobs/idle-warnings.js';
-import type { Registration } from '../registration.js';
-import type { Attempt } from '../running/attempt.js';
+import { REPEAT_MS } from '../../runtime/jobs/idle-warnings.ts';
+import type { Registration } from '../registration.ts';
+import type { Attempt } from '../running/attempt.ts';
 
 /**
  * Warns about an attempt that still hangs after its node has become a follower. While the node is the leader,

@@ -1,8 +1,8 @@
-import { reasonOf } from '../../runtime/reason.js';
-import type { Registration } from '../registration.js';
-import type { State } from '../state/state.js';
-import { iso } from './reports.js';
-import type { Election, OverdueMemory, Suspicion } from './suspicion.js';
+import { reasonOf } from '../../runtime/reason.ts';
+import type { Registration } from '../registration.ts';
+import type { State } from '../state/state.ts';
+import { iso } from './reports.ts';
+import type { Election, OverdueMemory, Suspicion } from './suspicion.ts';
 
 /**
  * Losing a leader and electing one each restart the wait for a run, but only this many times. Otherwise leaders that

@@ -1,15 +1,15 @@
-import { RaftError } from '../../core/errors.js';
-import type { Clock } from '../../runtime/clock.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { reasonOf } from '../../runtime/reason.js';
-import type { AttemptFields } from '../../runtime/reporting/logger.js';
-import { ATTEMPT_FIELDS, type ScheduleLog } from '../../runtime/reporting/reporter.js';
-import { maskUrls } from '../../runtime/short-error.js';
-import type { AttemptCounts, JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
-import { type AttemptNotes, entryOf, recentOf } from '../state/recent.js';
-import { RECENT_LOSS_MS, type SeenLoss } from '../state/seen-loss.js';
-import { isCanceled, type Loss, type Run, type Runs, type State } from '../state/state.js';
-import type { FailedRuns } from './failed-runs.js';
+import { RaftError } from '../../core/errors.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { reasonOf } from '../../runtime/reason.ts';
+import type { AttemptFields } from '../../runtime/reporting/logger.ts';
+import { ATTEMPT_FIELDS, type ScheduleLog } from '../../runtime/reporting/reporter.ts';
+import { maskUrls } from '../../runtime/short-error.ts';
+import type { AttemptCounts, JobFault, ScheduleAttempt } from '../../wire/metrics-reply.ts';
+import { type AttemptNotes, entryOf, recentOf } from '../state/recent.ts';
+import { RECENT_LOSS_MS, type SeenLoss } from '../state/seen-loss.ts';
+import { isCanceled, type Loss, type Run, type Runs, type State } from '../state/state.ts';
+import type { FailedRuns } from './failed-runs.ts';
 
 export const iso = (ms: number): string => new Date(ms).toISOString();
 

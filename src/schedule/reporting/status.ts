@@ -1,11 +1,11 @@
-import { shortError } from '../../runtime/short-error.js';
-import type { ScheduleAttempt, ScheduleRunStatus, ScheduleStatus } from '../../wire/metrics-reply.js';
-import type { UnreadableState } from '../../wire/schedules.js';
-import type { Calendar } from '../calendar/calendar.js';
-import type { Registration } from '../registration.js';
-import { recentOf } from '../state/recent.js';
-import { decodeState, INITIAL, isUnfinished, type Run, type State } from '../state/state.js';
-import { durationOf } from './reports.js';
+import { shortError } from '../../runtime/short-error.ts';
+import type { ScheduleAttempt, ScheduleRunStatus, ScheduleStatus } from '../../wire/metrics-reply.ts';
+import type { UnreadableState } from '../../wire/schedules.ts';
+import type { Calendar } from '../calendar/calendar.ts';
+import type { Registration } from '../registration.ts';
+import { recentOf } from '../state/recent.ts';
+import { decodeState, INITIAL, isUnfinished, type Run, type State } from '../state/state.ts';
+import { durationOf } from './reports.ts';
 
 export function statusOf({ name, calendar, clock, seen, reports }: Registration): ScheduleStatus {
   const { run, lastSuccessAtMs, pausedAtMs, requestedRunAtMs, loss } = seen.state;

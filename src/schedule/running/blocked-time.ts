@@ -1,4 +1,4 @@
-import type { Clock } from '../../runtime/clock.js';
+import type { Clock } from '../../runtime/clock.ts';
 
 /** Shorter than the shortest step that can cost a run its lease. */
 const PROBE_MS = 250;

@@ -1,4 +1,4 @@
-import type { RunningJobs } from '../../runtime/jobs/running-jobs.js';
+import type { RunningJobs } from '../../runtime/jobs/running-jobs.ts';
 
 /** A switch that makes a handover or a stop wait while it is on. */
 export class Hold {

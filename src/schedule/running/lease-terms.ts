@@ -1,5 +1,5 @@
-import type { LeasedRuns } from '../../runtime/jobs/leased-runs.js';
-import type { Scheduling } from '../../runtime/jobs/schedule-host.js';
+import type { LeasedRuns } from '../../runtime/jobs/leased-runs.ts';
+import type { Scheduling } from '../../runtime/jobs/schedule-host.ts';
 
 /** The few rules of a run lease that depend on where the schedule keeps its state. */
 export interface LeaseTerms {

@@ -1,4 +1,4 @@
-import type { Clock } from '../../runtime/clock.js';
+import type { Clock } from '../../runtime/clock.ts';
 
 /** How long schedules may use the event loop before they yield to heartbeats and requests. */
 const SLICE_MS = 5;

@@ -1,12 +1,12 @@
-import type { Clock } from '../../runtime/clock.js';
-import type { LeaderContext } from '../../runtime/jobs/types.js';
-import { Backlog } from '../calendar/backlog.js';
-import { Calendar } from '../calendar/calendar.js';
-import { missedRuns } from '../calendar/missed-runs.js';
-import type { Registration } from '../registration.js';
-import { iso } from '../reporting/reports.js';
-import { withRun } from '../state/outcomes.js';
-import { withClaim } from '../state/recent.js';
+import type { Clock } from '../../runtime/clock.ts';
+import type { LeaderContext } from '../../runtime/jobs/types.ts';
+import { Backlog } from '../calendar/backlog.ts';
+import { Calendar } from '../calendar/calendar.ts';
+import { missedRuns } from '../calendar/missed-runs.ts';
+import type { Registration } from '../registration.ts';
+import { iso } from '../reporting/reports.ts';
+import { withRun } from '../state/outcomes.ts';
+import { withClaim } from '../state/recent.ts';
 import {
   isCanceled,
   isUnfinished,
@@ -18,11 +18,11 @@ import {
   resumeAfter,
   type State,
   withDefinition,
-} from '../state/state.js';
-import type { Transition } from '../state/transition.js';
-import { countsFromMs, restoredState } from './restore.js';
-import { attemptLimit, backoffMs, failedRun, retryDelayMs } from './retries.js';
-import { replacesFromMs } from './switch.js';
+} from '../state/state.ts';
+import type { Transition } from '../state/transition.ts';
+import { countsFromMs, restoredState } from './restore.ts';
+import { attemptLimit, backoffMs, failedRun, retryDelayMs } from './retries.ts';
+import { replacesFromMs } from './switch.ts';
 
 /** The interval between warnings that a schedule's stored time is in the future. */
 const SKEW_CHECK_MS = 60_000;

@@ -1,6 +1,6 @@
 // Rebuilds a schedule's state after a deletion or a restore from backup.
-import type { Registration } from '../registration.js';
-import { type State, withDefinition } from '../state/state.js';
+import type { Registration } from '../registration.ts';
+import { type State, withDefinition } from '../state/state.ts';
 
 /** Returns a state with which no leader repeats a run, or forgets a run that was already due. */
 export function restoredState(schedule: Registration, state: State, cursorMs: number): State {

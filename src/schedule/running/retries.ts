@@ -1,5 +1,5 @@
-import type { ResolvedSchedule } from '../options.js';
-import type { Run } from '../state/state.js';
+import type { ResolvedSchedule } from '../options.ts';
+import type { Run } from '../state/state.ts';
 
 type Limit = Pick<ResolvedSchedule, 'maxAttempts' | 'excusesHandovers'>;
 type Delays = Pick<ResolvedSchedule, 'retryDelaysMs'>;

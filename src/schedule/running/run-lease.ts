@@ -1,7 +1,7 @@
-import { leaseMs } from '../../core/timing.js';
-import { suspendAwareNow } from '../../runtime/clock.js';
-import type { TaskHooks } from '../../runtime/jobs/types.js';
-import { BlockedTime } from './blocked-time.js';
+import { leaseMs } from '../../core/timing.ts';
+import { suspendAwareNow } from '../../runtime/clock.ts';
+import type { TaskHooks } from '../../runtime/jobs/types.ts';
+import { BlockedTime } from './blocked-time.ts';
 
 /** Returns how often an attempt renews its run lease. */
 export function renewalIntervalMs(runLeaseMs: number): number {

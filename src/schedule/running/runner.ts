@@ -12,15 +12,15 @@
 //   (`Planner`, `Attempt`).
 // - Any node reports a run that does not start (`OverdueWatch`, `AdoptionWatch`).
 // - A node whose own attempt hangs reports that attempt (`HungWatch`).
-import { RaftError, type RaftErrorCode } from '../../core/errors.js';
-import type { LeaderContext, RunningAttempt, Task, TaskHooks } from '../../runtime/jobs/types.js';
-import type { JobFault } from '../../wire/metrics-reply.js';
-import type { ActiveRunner, Registration } from '../registration.js';
-import { AdoptionWatch } from '../reporting/adoption.js';
-import { HungWatch } from '../reporting/hung-watch.js';
-import { OverdueWatch } from '../reporting/overdue.js';
-import type { OverdueMemory } from '../reporting/suspicion.js';
-import { withRecent } from '../state/recent.js';
+import { RaftError, type RaftErrorCode } from '../../core/errors.ts';
+import type { LeaderContext, RunningAttempt, Task, TaskHooks } from '../../runtime/jobs/types.ts';
+import type { JobFault } from '../../wire/metrics-reply.ts';
+import type { ActiveRunner, Registration } from '../registration.ts';
+import { AdoptionWatch } from '../reporting/adoption.ts';
+import { HungWatch } from '../reporting/hung-watch.ts';
+import { OverdueWatch } from '../reporting/overdue.ts';
+import type { OverdueMemory } from '../reporting/suspicion.ts';
+import { withRecent } from '../state/recent.ts';
 import {
   decodeState,
   INITIAL,
@@ -29,14 +29,14 @@ import {
   type Run,
   randomId,
   type State,
-} from '../state/state.js';
-import type { Transition } from '../state/transition.js';
-import { Attempt } from './attempt.js';
-import { Hold } from './hold.js';
-import { Planner } from './planner.js';
-import { renewalIntervalMs } from './run-lease.js';
-import { TakeoverWait } from './takeover-wait.js';
-import { Sleeper } from './timers.js';
+} from '../state/state.ts';
+import type { Transition } from '../state/transition.ts';
+import { Attempt } from './attempt.ts';
+import { Hold } from './hold.ts';
+import { Planner } from './planner.ts';
+import { renewalIntervalMs } from './run-lease.ts';
+import { TakeoverWait } from './takeover-wait.ts';
+import { Sleeper } from './timers.ts';
 
 /**
  * The number of consecutive write conflicts at which an error is reported. A smaller number of conflicts is

@@ -1,5 +1,5 @@
-import type { Activation } from '../activation.js';
-import type { State } from '../state/state.js';
+import type { Activation } from '../activation.ts';
+import type { State } from '../state/state.ts';
 
 /**
  * Remembers whether this instance still has to make the run of `firstRun: 'at-startup'` for one schedule name. The

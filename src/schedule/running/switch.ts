@@ -1,7 +1,7 @@
-import { Calendar } from '../calendar/calendar.js';
-import { MAX_COMPARED_TICKS } from '../calendar/missed-runs.js';
-import type { Registration } from '../registration.js';
-import { resumeAfter, type State } from '../state/state.js';
+import { Calendar } from '../calendar/calendar.ts';
+import { MAX_COMPARED_TICKS } from '../calendar/missed-runs.ts';
+import type { Registration } from '../registration.ts';
+import { resumeAfter, type State } from '../state/state.ts';
 
 /**
  * Returns the time from which this instance's expression counts when it replaces the stored one. That is normally

@@ -1,5 +1,5 @@
-import type { Registration } from '../registration.js';
-import { INITIAL } from '../state/state.js';
+import type { Registration } from '../registration.ts';
+import { INITIAL } from '../state/state.ts';
 
 /**
  * Measures how long the holder of a run lease has been silent; `RunLease` is the holder's side. Followers

@@ -1,5 +1,5 @@
-import type { Clock } from '../../runtime/clock.js';
-import type { Pacer } from './pacer.js';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Pacer } from './pacer.ts';
 
 /**
  * Lets one loop sleep until a time or an event. If an event arrives while the loop is busy, the loop's next

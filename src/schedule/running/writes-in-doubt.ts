@@ -1,5 +1,5 @@
-import type { State } from '../state/state.js';
-import type { Transition } from '../state/transition.js';
+import type { State } from '../state/state.ts';
+import type { Transition } from '../state/transition.ts';
 
 /** Limits the memory that is used while a record stays read-only. */
 const MAX_WRITES = 100;

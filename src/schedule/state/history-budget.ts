@@ -1,9 +1,9 @@
 // Fits the histories of all schedules in a shared record into a number of bytes.
-import { byteLength } from '../../wire/byte-length.js';
-import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
-import { rankAttempts } from './history-ranking.js';
-import { recentOf, withEntries } from './recent.js';
-import type { State } from './state.js';
+import { byteLength } from '../../wire/byte-length.ts';
+import type { ScheduleAttempt } from '../../wire/metrics-reply.ts';
+import { rankAttempts } from './history-ranking.ts';
+import { recentOf, withEntries } from './recent.ts';
+import type { State } from './state.ts';
 
 /** The space for all history in one record. Every write replaces the whole record, so it must stay small. */
 export const HISTORY_BYTES: number = 32 * 1_024;

@@ -1,6 +1,6 @@
 // Decides which attempts an operator needs most, both within one history and in a record that is short of space.
-import { isIncomplete } from '../../wire/attempts.js';
-import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
+import { isIncomplete } from '../../wire/attempts.ts';
+import type { ScheduleAttempt } from '../../wire/metrics-reply.ts';
 
 export interface RankedAttempt {
   readonly entry: ScheduleAttempt;

@@ -1,6 +1,6 @@
 // How an attempt changes the state of its schedule, and in particular which runs count as lost.
-import type { Calendar } from '../calendar/calendar.js';
-import { isCanceled, type Loss, type Run, type State } from './state.js';
+import type { Calendar } from '../calendar/calendar.ts';
+import { isCanceled, type Loss, type Run, type State } from './state.ts';
 
 /**
  * Records the latest attempt. Also updates `loss` if the run has succeeded, or has failed for good. Runs that

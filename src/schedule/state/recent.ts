@@ -2,10 +2,10 @@
 //
 // Nothing depends on the history. A store may drop any entry to save space (`history-budget.ts`), and
 // a damaged entry is ignored.
-import { isIncomplete } from '../../wire/attempts.js';
-import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
-import { rankAttempts } from './history-ranking.js';
-import { isCanceled, isTime, isUnfinished, type Run, type State } from './state.js';
+import { isIncomplete } from '../../wire/attempts.ts';
+import type { ScheduleAttempt } from '../../wire/metrics-reply.ts';
+import { rankAttempts } from './history-ranking.ts';
+import { isCanceled, isTime, isUnfinished, type Run, type State } from './state.ts';
 
 /** How many successes a schedule keeps. It separately keeps as many attempts that did not succeed. */
 const KEPT = 5;

@@ -1,12 +1,12 @@
 // The JSON document in which a shared record holds the states of its schedules.
 
-import { RaftError } from '../../core/errors.js';
-import { errorField } from '../../runtime/errors.js';
-import { reasonOf } from '../../runtime/reason.js';
-import { byteLength } from '../../wire/byte-length.js';
-import { fitHistory, HISTORY_BYTES } from './history-budget.js';
-import { recentOf, withEntries } from './recent.js';
-import { checkVersion, FORMAT_VERSION, type State } from './state.js';
+import { RaftError } from '../../core/errors.ts';
+import { errorField } from '../../runtime/errors.ts';
+import { reasonOf } from '../../runtime/reason.ts';
+import { byteLength } from '../../wire/byte-length.ts';
+import { fitHistory, HISTORY_BYTES } from './history-budget.ts';
+import { recentOf, withEntries } from './recent.ts';
+import { checkVersion, FORMAT_VERSION, type State } from './state.ts';
 
 /** How databases describe a value that does not fit. */
 const SIZE_ERROR = /too (?:large|long|big)|size|length|check constraint/i;

@@ -1,14 +1,14 @@
-import { RaftError } from '../../core/errors.js';
-import type { SharedRecord } from '../../replicas/record.js';
-import { RecordClient } from '../../replicas/record-client.js';
-import type { Clock } from '../../runtime/clock.js';
-import { errorField } from '../../runtime/errors.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { withEntries } from './recent.js';
-import { type Document, decodeDocument, encodeDocument, fallbackDocument } from './record-document.js';
-import type { State } from './state.js';
-import type { StateStore } from './store.js';
-import { WriteVolume } from './write-volume.js';
+import { RaftError } from '../../core/errors.ts';
+import type { SharedRecord } from '../../replicas/record.ts';
+import { RecordClient } from '../../replicas/record-client.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { errorField } from '../../runtime/errors.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { withEntries } from './recent.ts';
+import { type Document, decodeDocument, encodeDocument, fallbackDocument } from './record-document.ts';
+import type { State } from './state.ts';
+import type { StateStore } from './store.ts';
+import { WriteVolume } from './write-volume.ts';
 
 const CALL_TIMEOUT_MS = 10_000;
 const MIN_CALL_TIMEOUT_MS = 1_000;

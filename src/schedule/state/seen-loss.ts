@@ -1,6 +1,6 @@
-import type { Calendar } from '../calendar/calendar.js';
-import { recentOf } from './recent.js';
-import type { Runs, State } from './state.js';
+import type { Calendar } from '../calendar/calendar.ts';
+import { recentOf } from './recent.ts';
+import type { Runs, State } from './state.ts';
 
 /** Spans several scrapes, because the next run may succeed, and clear a loss, before the first of them. */
 export const RECENT_LOSS_MS: number = 5 * 60_000;

@@ -1,8 +1,8 @@
-import type { Clock } from '../../runtime/clock.js';
-import type { Activation } from '../activation.js';
-import type { Calendar } from '../calendar/calendar.js';
-import { SeenLoss } from './seen-loss.js';
-import { INITIAL, isUnfinished, type Run, resumeAfter, type State } from './state.js';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Activation } from '../activation.ts';
+import type { Calendar } from '../calendar/calendar.ts';
+import { SeenLoss } from './seen-loss.ts';
+import { INITIAL, isUnfinished, type Run, resumeAfter, type State } from './state.ts';
 
 /**
  * Remembers what this process has seen of a schedule's state. This determines the next scheduled time

@@ -1,6 +1,6 @@
 // The stored state of one schedule, and its pure transitions. Times are in ms since the epoch.
-import { RaftError } from '../../core/errors.js';
-import type { ScheduleRunStatus } from '../../wire/metrics-reply.js';
+import { RaftError } from '../../core/errors.ts';
+import type { ScheduleRunStatus } from '../../wire/metrics-reply.ts';
 
 export const FORMAT_VERSION = 1;
 

@@ -1,11 +1,11 @@
-import { RaftError } from '../../core/errors.js';
-import type { RaftNode } from '../../node/node.js';
-import type { DatumListener } from '../../node/registry/watchers.js';
-import type { CallLimit } from '../../runtime/call-limit.js';
-import { errorField } from '../../runtime/errors.js';
-import type { Scheduling } from '../../runtime/jobs/schedule-host.js';
-import { withEntries } from './recent.js';
-import type { State } from './state.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftNode } from '../../node/node.ts';
+import type { DatumListener } from '../../node/registry/watchers.ts';
+import type { CallLimit } from '../../runtime/call-limit.ts';
+import { errorField } from '../../runtime/errors.ts';
+import type { Scheduling } from '../../runtime/jobs/schedule-host.ts';
+import { withEntries } from './recent.ts';
+import type { State } from './state.ts';
 
 /**
  * A handle on the stored state of one schedule, used by the schedule's runner or by a `ScheduleControl`.

@@ -1,4 +1,4 @@
-import type { Run, State } from './state.js';
+import type { Run, State } from './state.ts';
 
 /**
  * A schedule state to store by compare-and-swap. The runner calls `report` and starts the attempt in `claim`

@@ -1,5 +1,5 @@
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import type { Run, State } from './state.js';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import type { Run, State } from './state.ts';
 
 const MAX_BYTES_PER_DAY = 500e6;
 const DAY_MS = 86_400_000;

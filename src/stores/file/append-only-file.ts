@@ -1,8 +1,8 @@
 import { constants } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
-import type { FileUser } from '../permissions.js';
-import { open, replaceFile, supportsDsync } from './files.js';
-import { syncFile } from './sync.js';
+import type { FileUser } from '../permissions.ts';
+import { open, replaceFile, supportsDsync } from './files.ts';
+import { syncFile } from './sync.ts';
 
 /**
  * The file is extended with this many zero bytes at a time. Most appends then leave the file's length

@@ -1,9 +1,9 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import type { StoredData } from '../../core/registry/datum.js';
-import { type OwnChanges, RegistryState } from '../../runtime/store/registry-state.js';
-import type { FileUser } from '../permissions.js';
-import { AppendOnlyFile } from './append-only-file.js';
-import { earlierWriteFailed, replaceFile } from './files.js';
+import type { StoredData } from '../../core/registry/datum.ts';
+import { type OwnChanges, RegistryState } from '../../runtime/store/registry-state.ts';
+import type { FileUser } from '../permissions.ts';
+import { AppendOnlyFile } from './append-only-file.ts';
+import { earlierWriteFailed, replaceFile } from './files.ts';
 import {
   logPath,
   readData,
@@ -11,8 +11,8 @@ import {
   snapshotLines,
   snapshotPath,
   type TailRecord,
-} from './generations.js';
-import { encodeHeader, encodeLine } from './lines.js';
+} from './generations.ts';
+import { encodeHeader, encodeLine } from './lines.ts';
 
 /** The location and owner of the data files. */
 export interface DataOptions {

@@ -1,16 +1,16 @@
 /** @module raftbeat/file */
 
 import { dirname } from 'node:path';
-import type { RaftError } from '../../core/errors.js';
-import type { StoredState } from '../../core/outputs.js';
-import type { DataChanges } from '../../core/registry/datum.js';
-import { RegistryState } from '../../runtime/store/registry-state.js';
-import type { RaftStore, Stored } from '../../runtime/store/store.js';
-import type { StoredVoters, Voters } from '../../runtime/store/stored-voters.js';
-import { LockedPath } from '../locked-path.js';
-import { checkStorePath } from '../paths.js';
-import { checkOwner, stateOf } from '../stored-state.js';
-import { DataFiles, type DataOptions } from './data.js';
+import type { RaftError } from '../../core/errors.ts';
+import type { StoredState } from '../../core/outputs.ts';
+import type { DataChanges } from '../../core/registry/datum.ts';
+import { RegistryState } from '../../runtime/store/registry-state.ts';
+import type { RaftStore, Stored } from '../../runtime/store/store.ts';
+import type { StoredVoters, Voters } from '../../runtime/store/stored-voters.ts';
+import { LockedPath } from '../locked-path.ts';
+import { checkStorePath } from '../paths.ts';
+import { checkOwner, stateOf } from '../stored-state.ts';
+import { DataFiles, type DataOptions } from './data.ts';
 import {
   compactionThreshold,
   type FileStoreOptions,
@@ -19,12 +19,12 @@ import {
   rm,
   syncDirectory,
   tempPath,
-} from './files.js';
-import { removeUnused } from './generations.js';
-import { type Content, decode, encode, FORMATS } from './state-file.js';
+} from './files.ts';
+import { removeUnused } from './generations.ts';
+import { type Content, decode, encode, FORMATS } from './state-file.ts';
 
-export type { FileStoreOptions } from './files.js';
-export { FileGroupStore, type FileGroupStoreOptions } from './groups.js';
+export type { FileStoreOptions } from './files.ts';
+export { FileGroupStore, type FileGroupStoreOptions } from './groups.ts';
 
 interface Opened {
   readonly options: DataOptions;

@@ -2,11 +2,11 @@ import { constants } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { checkOption, RaftError, textOf } from '../../core/errors.js';
-import { errorField } from '../../runtime/errors.js';
-import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
-import { DIRECTORY_MODE, FILE_MODE, type FileUser } from '../permissions.js';
-import { syncFile } from './sync.js';
+import { checkOption, RaftError, textOf } from '../../core/errors.ts';
+import { errorField } from '../../runtime/errors.ts';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.ts';
+import { DIRECTORY_MODE, FILE_MODE, type FileUser } from '../permissions.ts';
+import { syncFile } from './sync.ts';
 
 /** Windows reports these error codes while another program, such as a virus scanner, has the file open. */
 const IN_USE: readonly unknown[] = ['EACCES', 'EBUSY', 'EPERM'];

@@ -1,10 +1,10 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import type { Batch, DataChanges, StoredData, StoredDatum } from '../../core/registry/datum.js';
-import type { Revision } from '../../core/revision.js';
-import { RegistryState } from '../../runtime/store/registry-state.js';
-import { corrupt, removeFiles, succeeds } from './files.js';
-import { encodeHeader, encodeList, LineReader } from './lines.js';
+import type { Batch, DataChanges, StoredData, StoredDatum } from '../../core/registry/datum.ts';
+import type { Revision } from '../../core/revision.ts';
+import { RegistryState } from '../../runtime/store/registry-state.ts';
+import { corrupt, removeFiles, succeeds } from './files.ts';
+import { encodeHeader, encodeList, LineReader } from './lines.ts';
 
 /**
  * Matches a data file's suffix. Each generation has two files. The base file is a snapshot of the data at

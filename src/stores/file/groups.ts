@@ -1,16 +1,16 @@
 import { join } from 'node:path';
-import { assert, type RaftError } from '../../core/errors.js';
-import type { StoredState } from '../../core/outputs.js';
-import type { GroupStore } from '../../host/group-store.js';
-import { isVoters, type StoredVoters, type Voters } from '../../runtime/store/stored-voters.js';
-import { isGroupName } from '../../wire/limits.js';
-import { LockedPath } from '../locked-path.js';
-import { checkStorePath } from '../paths.js';
-import type { FileUser } from '../permissions.js';
-import { isStoredState } from '../stored-state.js';
-import { AppendOnlyFile } from './append-only-file.js';
-import { compactionThreshold, earlierWriteFailed, type FileStoreOptions, readFileOrNull } from './files.js';
-import { encodeHeader, encodeLine, encodeList, type LineId, LineReader } from './lines.js';
+import { assert, type RaftError } from '../../core/errors.ts';
+import type { StoredState } from '../../core/outputs.ts';
+import type { GroupStore } from '../../host/group-store.ts';
+import { isVoters, type StoredVoters, type Voters } from '../../runtime/store/stored-voters.ts';
+import { isGroupName } from '../../wire/limits.ts';
+import { LockedPath } from '../locked-path.ts';
+import { checkStorePath } from '../paths.ts';
+import type { FileUser } from '../permissions.ts';
+import { isStoredState } from '../stored-state.ts';
+import { AppendOnlyFile } from './append-only-file.ts';
+import { compactionThreshold, earlierWriteFailed, type FileStoreOptions, readFileOrNull } from './files.ts';
+import { encodeHeader, encodeLine, encodeList, type LineId, LineReader } from './lines.ts';
 
 /** Options for `FileGroupStore`. */
 export type FileGroupStoreOptions = FileStoreOptions;

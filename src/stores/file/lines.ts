@@ -1,7 +1,7 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import { checkOwner } from '../stored-state.js';
-import { checkFormat, corrupt, readFileOrNull } from './files.js';
+import { checkOwner } from '../stored-state.ts';
+import { checkFormat, corrupt, readFileOrNull } from './files.ts';
 
 const FORMAT = 1;
 /** The target line length. Short lines bound the time for which encoding or parsing blocks the event loop. */

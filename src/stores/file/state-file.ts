@@ -1,11 +1,11 @@
 // The format of the file that holds a node's id, term and vote.
 import { createHash } from 'node:crypto';
-import { RaftError } from '../../core/errors.js';
-import type { StoredState } from '../../core/outputs.js';
-import { isVoters, type Voters } from '../../runtime/store/stored-voters.js';
-import { tryParseJson } from '../../wire/parse-json.js';
-import { isStoredState } from '../stored-state.js';
-import { checkFormat, corrupt } from './files.js';
+import { RaftError } from '../../core/errors.ts';
+import type { StoredState } from '../../core/outputs.ts';
+import { isVoters, type Voters } from '../../runtime/store/stored-voters.ts';
+import { tryParseJson } from '../../wire/parse-json.ts';
+import { isStoredState } from '../stored-state.ts';
+import { checkFormat, corrupt } from './files.ts';
 
 /**
  * The format numbers of the state file. Format 2 means that the store also has registry data files, so a

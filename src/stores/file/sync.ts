@@ -1,7 +1,7 @@
 import { fdatasync, fsync } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { promisify } from 'node:util';
-import { textOf } from '../../core/errors.js';
+import { textOf } from '../../core/errors.ts';
 
 /**
  * Flushes a file or directory to disk. The file handles of Yarn Plug'n'Play implement neither method, so the

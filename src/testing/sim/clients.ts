@@ -1,12 +1,12 @@
-import type { WriteOptions } from '../../node/registry/client.js';
-import { checkLinearizable } from '../linearizable.js';
-import type { RegistryOperation } from '../registry-model.js';
-import type { CommitChecker } from './commit-checker.js';
-import { nameOf } from './held-data.js';
-import { SimRandom } from './random.js';
-import type { Simulation } from './simulation.js';
-import type { Machine, Process } from './state.js';
-import type { SimNode } from './subjects.js';
+import type { WriteOptions } from '../../node/registry/client.ts';
+import { checkLinearizable } from '../linearizable.ts';
+import type { RegistryOperation } from '../registry-model.ts';
+import type { CommitChecker } from './commit-checker.ts';
+import { nameOf } from './held-data.ts';
+import { SimRandom } from './random.ts';
+import type { Simulation } from './simulation.ts';
+import type { Machine, Process } from './state.ts';
+import type { SimNode } from './subjects.ts';
 
 export interface ClientOptions {
   readonly clients: number;

@@ -1,9 +1,9 @@
-import type { Base, Batch, DataChanges, StoredData, StoredDatum } from '../../core/registry/datum.js';
-import { MEMBERS_KEY } from '../../core/registry/members.js';
-import type { Revision } from '../../core/revision.js';
-import type { Datum } from '../../node/registry/watchers.js';
-import type { Report } from './checks.js';
-import { HeldData, listOf, nameOf } from './held-data.js';
+import type { Base, Batch, DataChanges, StoredData, StoredDatum } from '../../core/registry/datum.ts';
+import { MEMBERS_KEY } from '../../core/registry/members.ts';
+import type { Revision } from '../../core/revision.ts';
+import type { Datum } from '../../node/registry/watchers.ts';
+import type { Report } from './checks.ts';
+import { HeldData, listOf, nameOf } from './held-data.ts';
 
 /** A batch, its predecessor, and the voters that persisted it. */
 interface KnownBatch {

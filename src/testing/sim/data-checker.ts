@@ -1,13 +1,13 @@
-import type { StoredState } from '../../core/outputs.js';
-import { type DataChanges, NO_DATA, type StoredData, type StoredDatum } from '../../core/registry/datum.js';
-import { RESERVED_PREFIX } from '../../core/registry/members.js';
-import type { Revision } from '../../core/revision.js';
-import type { Datum } from '../../node/registry/watchers.js';
-import type { Stored } from '../../runtime/store/store.js';
-import type { CheckName, Report } from './checks.js';
-import type { CommitChecker } from './commit-checker.js';
-import { type Changes, HeldData, nameOf } from './held-data.js';
-import type { SimNode } from './subjects.js';
+import type { StoredState } from '../../core/outputs.ts';
+import { type DataChanges, NO_DATA, type StoredData, type StoredDatum } from '../../core/registry/datum.ts';
+import { RESERVED_PREFIX } from '../../core/registry/members.ts';
+import type { Revision } from '../../core/revision.ts';
+import type { Datum } from '../../node/registry/watchers.ts';
+import type { Stored } from '../../runtime/store/store.ts';
+import type { CheckName, Report } from './checks.ts';
+import type { CommitChecker } from './commit-checker.ts';
+import { type Changes, HeldData, nameOf } from './held-data.ts';
+import type { SimNode } from './subjects.ts';
 
 /**
  * Computes the data that a process should hold, based on its saves. The process's read results and listener

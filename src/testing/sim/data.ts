@@ -1,8 +1,8 @@
-import type { StoredDatum } from '../../core/registry/datum.js';
-import type { RegistryLimits } from '../../core/registry/limits.js';
-import type { Stored } from '../../runtime/store/store.js';
-import type { ClientOptions } from './clients.js';
-import { SimRandom } from './random.js';
+import type { StoredDatum } from '../../core/registry/datum.ts';
+import type { RegistryLimits } from '../../core/registry/limits.ts';
+import type { Stored } from '../../runtime/store/store.ts';
+import type { ClientOptions } from './clients.ts';
+import { SimRandom } from './random.ts';
 
 export interface DataPlan {
   readonly limits: Partial<RegistryLimits>;

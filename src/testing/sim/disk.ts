@@ -1,12 +1,12 @@
-import type { StoredState } from '../../core/outputs.js';
-import type { DataChanges } from '../../core/registry/datum.js';
-import type { GroupStore } from '../../host/group-store.js';
-import type { RaftStore, Stored } from '../../runtime/store/store.js';
-import type { DataChecker } from './data-checker.js';
-import { HeldData } from './held-data.js';
-import type { SimRandom } from './random.js';
-import type { SimRuntime } from './runtime.js';
-import type { Scheduler } from './scheduler.js';
+import type { StoredState } from '../../core/outputs.ts';
+import type { DataChanges } from '../../core/registry/datum.ts';
+import type { GroupStore } from '../../host/group-store.ts';
+import type { RaftStore, Stored } from '../../runtime/store/store.ts';
+import type { DataChecker } from './data-checker.ts';
+import { HeldData } from './held-data.ts';
+import type { SimRandom } from './random.ts';
+import type { SimRuntime } from './runtime.ts';
+import type { Scheduler } from './scheduler.ts';
 
 interface DiskWrite {
   /** Makes the write durable. */

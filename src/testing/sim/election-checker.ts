@@ -1,7 +1,7 @@
-import type { VoteReply } from '../../core/messages.js';
-import type { Report } from './checks.js';
-import type { GroupMember } from './state.js';
-import type { TermAndVote } from './term-checker.js';
+import type { VoteReply } from '../../core/messages.ts';
+import type { Report } from './checks.ts';
+import type { GroupMember } from './state.ts';
+import type { TermAndVote } from './term-checker.ts';
 
 /**
  * Checks that a candidate starts a new term only after a pre-vote quorum or a leadership transfer (L2), and

@@ -1,5 +1,5 @@
-import type { MakeLeaderEvent } from '../../core/events.js';
-import type { GroupMember, SimState } from './state.js';
+import type { MakeLeaderEvent } from '../../core/events.ts';
+import type { GroupMember, SimState } from './state.ts';
 
 /** Checks that each leadership that a member announces ends with exactly one timely `leaderLost` (EVENTS). */
 export class EventChecker {

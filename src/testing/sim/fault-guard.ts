@@ -1,6 +1,6 @@
-import type { CommitChecker } from './commit-checker.js';
-import type { HeldData } from './held-data.js';
-import type { Machine, SimState } from './state.js';
+import type { CommitChecker } from './commit-checker.ts';
+import type { HeldData } from './held-data.ts';
+import type { Machine, SimState } from './state.ts';
 
 /**
  * How many election timeouts a leader may take to append or reject a membership change, including a handover.

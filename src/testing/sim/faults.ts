@@ -1,4 +1,4 @@
-import { SimRandom } from './random.js';
+import { SimRandom } from './random.ts';
 
 /** Network conditions on a link. Probabilities range from 0 to 1. */
 export interface LinkWeather {

@@ -1,5 +1,5 @@
-import type { Fault, ScheduleOptions } from './faults.js';
-import { SimRandom } from './random.js';
+import type { Fault, ScheduleOptions } from './faults.ts';
+import { SimRandom } from './random.ts';
 
 /** How many election timeouts apart the nodes of a new cluster may start. */
 const MAX_STAGGER_TIMEOUTS = 4;

@@ -1,13 +1,13 @@
-import type { Beats, RaftRequest, Vote, VoteReply } from '../../core/messages.js';
-import type { StoredState } from '../../core/outputs.js';
-import type { RaftReply } from '../../wire/replies.js';
-import type { Report } from './checks.js';
-import { ElectionChecker } from './election-checker.js';
-import type { FaultTrigger } from './faults.js';
-import type { Arrival } from './network.js';
-import { PromiseChecker } from './promise-checker.js';
-import type { GroupMember, SimState } from './state.js';
-import { type TermAndVote, TermChecker } from './term-checker.js';
+import type { Beats, RaftRequest, Vote, VoteReply } from '../../core/messages.ts';
+import type { StoredState } from '../../core/outputs.ts';
+import type { RaftReply } from '../../wire/replies.ts';
+import type { Report } from './checks.ts';
+import { ElectionChecker } from './election-checker.ts';
+import type { FaultTrigger } from './faults.ts';
+import type { Arrival } from './network.ts';
+import { PromiseChecker } from './promise-checker.ts';
+import type { GroupMember, SimState } from './state.ts';
+import { type TermAndVote, TermChecker } from './term-checker.ts';
 
 /** Checks the election invariants of one group. */
 export class GroupChecker {

@@ -1,5 +1,5 @@
-import type { Beats } from '../../core/messages.js';
-import type { Report } from './checks.js';
+import type { Beats } from '../../core/messages.ts';
+import type { Report } from './checks.ts';
 
 /** The groups that a host leads, and its term in each. */
 export type GroupList = ReadonlyMap<string, number>;

@@ -1,7 +1,7 @@
-import type { Health } from '../../wire/metrics-reply.js';
-import { isGone } from './fault-guard.js';
-import type { Simulation } from './simulation.js';
-import type { Machine } from './state.js';
+import type { Health } from '../../wire/metrics-reply.ts';
+import { isGone } from './fault-guard.ts';
+import type { Simulation } from './simulation.ts';
+import type { Machine } from './state.ts';
 
 type HealthFacts = Pick<Health, 'ok' | 'failuresTolerated' | 'missing' | 'nonVoting'>;
 

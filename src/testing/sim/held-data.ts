@@ -5,9 +5,9 @@ import {
   NO_DATA,
   type StoredData,
   type StoredDatum,
-} from '../../core/registry/datum.js';
-import { decodeMembers, MEMBERS_KEY } from '../../core/registry/members.js';
-import type { Revision } from '../../core/revision.js';
+} from '../../core/registry/datum.ts';
+import { decodeMembers, MEMBERS_KEY } from '../../core/registry/members.ts';
+import type { Revision } from '../../core/revision.ts';
 
 interface MemberList {
   readonly all: ReadonlySet<string>;

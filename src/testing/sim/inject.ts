@@ -1,8 +1,8 @@
-import type { RaftRequest } from '../../core/messages.js';
-import type { PeerSnapshot } from '../../core/peer.js';
-import { type Fault, type FaultKind, type LinkWeather, rounded } from './faults.js';
-import type { Simulation } from './simulation.js';
-import type { Machine } from './state.js';
+import type { RaftRequest } from '../../core/messages.ts';
+import type { PeerSnapshot } from '../../core/peer.ts';
+import { type Fault, type FaultKind, type LinkWeather, rounded } from './faults.ts';
+import type { Simulation } from './simulation.ts';
+import type { Machine } from './state.ts';
 
 type Undo = () => Promise<void> | undefined | void;
 

@@ -1,18 +1,18 @@
-import type { Beats, RaftRequest, VoteReply } from '../../core/messages.js';
-import type { StoredState } from '../../core/outputs.js';
-import type { PeerSnapshot } from '../../core/peer.js';
-import type { DataChanges } from '../../core/registry/datum.js';
-import type { BeatsReply, GroupReplies, RaftReply } from '../../wire/replies.js';
-import { CommitChecker } from './commit-checker.js';
-import type { SimDisk } from './disk.js';
-import { EventChecker } from './event-checker.js';
-import { FaultGuard } from './fault-guard.js';
-import { rounded } from './faults.js';
-import { GroupChecker } from './group-checker.js';
-import { GroupLists } from './group-lists.js';
-import type { Arrival, NetworkListener } from './network.js';
-import type { GroupMember, Process, SimState } from './state.js';
-import { SuccessorChecker } from './successor-checker.js';
+import type { Beats, RaftRequest, VoteReply } from '../../core/messages.ts';
+import type { StoredState } from '../../core/outputs.ts';
+import type { PeerSnapshot } from '../../core/peer.ts';
+import type { DataChanges } from '../../core/registry/datum.ts';
+import type { BeatsReply, GroupReplies, RaftReply } from '../../wire/replies.ts';
+import { CommitChecker } from './commit-checker.ts';
+import type { SimDisk } from './disk.ts';
+import { EventChecker } from './event-checker.ts';
+import { FaultGuard } from './fault-guard.ts';
+import { rounded } from './faults.ts';
+import { GroupChecker } from './group-checker.ts';
+import { GroupLists } from './group-lists.ts';
+import type { Arrival, NetworkListener } from './network.ts';
+import type { GroupMember, Process, SimState } from './state.ts';
+import { SuccessorChecker } from './successor-checker.ts';
 
 interface GroupRequest {
   readonly group: string;

@@ -1,10 +1,10 @@
-import { RaftNode } from '../../node/node.js';
-import type { Clients } from './clients.js';
-import type { GroupChecker } from './group-checker.js';
-import { checkHealth } from './health.js';
-import type { Load } from './load.js';
-import { type Cluster, HEAL_PHASE_TIMEOUTS } from './plan.js';
-import type { Simulation } from './simulation.js';
+import { RaftNode } from '../../node/node.ts';
+import type { Clients } from './clients.ts';
+import type { GroupChecker } from './group-checker.ts';
+import { checkHealth } from './health.ts';
+import type { Load } from './load.ts';
+import { type Cluster, HEAL_PHASE_TIMEOUTS } from './plan.ts';
+import type { Simulation } from './simulation.ts';
 
 // Checks that the cluster recovers after the faults have ended.
 

@@ -1,6 +1,6 @@
-import type { CommitChecker } from './commit-checker.js';
-import type { Simulation } from './simulation.js';
-import type { Machine } from './state.js';
+import type { CommitChecker } from './commit-checker.ts';
+import type { Simulation } from './simulation.ts';
+import type { Machine } from './state.ts';
 
 /** The duration of a save under load, in multiples of the shortest election timeout. */
 const SAVE_TIMEOUTS = 0.04;

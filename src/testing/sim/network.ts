@@ -1,12 +1,12 @@
-import type { RaftRequest } from '../../core/messages.js';
-import type { Receive } from '../../runtime/transport.js';
-import type { RaftReply } from '../../wire/replies.js';
-import type { LinkWeather } from './faults.js';
-import { SimRandom } from './random.js';
-import type { SimRuntime } from './runtime.js';
-import type { Work } from './scheduler.js';
-import type { Process, SimState } from './state.js';
-import type { TermAndVote } from './term-checker.js';
+import type { RaftRequest } from '../../core/messages.ts';
+import type { Receive } from '../../runtime/transport.ts';
+import type { RaftReply } from '../../wire/replies.ts';
+import type { LinkWeather } from './faults.ts';
+import { SimRandom } from './random.ts';
+import type { SimRuntime } from './runtime.ts';
+import type { Work } from './scheduler.ts';
+import type { Process, SimState } from './state.ts';
+import type { TermAndVote } from './term-checker.ts';
 
 /**
  * The arrival of a message. `order` ranks messages that have the same arrival time, because a stalled process

@@ -1,8 +1,8 @@
-import type { CommitChecker } from './commit-checker.js';
-import { SimRandom } from './random.js';
-import type { Simulation } from './simulation.js';
-import type { Machine, Process } from './state.js';
-import type { SimNode } from './subjects.js';
+import type { CommitChecker } from './commit-checker.ts';
+import { SimRandom } from './random.ts';
+import type { Simulation } from './simulation.ts';
+import type { Machine, Process } from './state.ts';
+import type { SimNode } from './subjects.ts';
 
 /**
  * The shortest and longest pause between membership calls. The simulator skips some faults, such as disk

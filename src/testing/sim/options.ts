@@ -1,6 +1,6 @@
-import type { CheckName } from './checks.js';
-import type { Fault, FaultKind } from './faults.js';
-import type { SimHostClass, SimNodeClass } from './subjects.js';
+import type { CheckName } from './checks.ts';
+import type { Fault, FaultKind } from './faults.ts';
+import type { SimHostClass, SimNodeClass } from './subjects.ts';
 
 /** Options for {@link simulate}. */
 export interface SimOptions {

@@ -1,10 +1,10 @@
-import { type DataPlan, disks, drawData } from './data.js';
-import { drawFaults, FAULT_KINDS, type Fault, rounded, type ScheduleOptions } from './faults.js';
-import { drawFirstStart } from './first-start.js';
-import type { SimOptions } from './options.js';
-import { SimRandom } from './random.js';
-import type { ClockRates } from './runtime.js';
-import type { GroupsOptions, SimulationConfig } from './state.js';
+import { type DataPlan, disks, drawData } from './data.ts';
+import { drawFaults, FAULT_KINDS, type Fault, rounded, type ScheduleOptions } from './faults.ts';
+import { drawFirstStart } from './first-start.ts';
+import type { SimOptions } from './options.ts';
+import { SimRandom } from './random.ts';
+import type { ClockRates } from './runtime.ts';
+import type { GroupsOptions, SimulationConfig } from './state.ts';
 
 // Turns a seed into a cluster and a fault schedule.
 

@@ -1,13 +1,13 @@
-import type { MakeLeaderEvent } from '../../core/events.js';
-import type { Transport } from '../../runtime/transport.js';
-import { DataChecker } from './data-checker.js';
-import type { SimDisk } from './disk.js';
-import type { InvariantChecker } from './invariant-checker.js';
-import type { SimNetwork } from './network.js';
-import { SimRandom } from './random.js';
-import { SimRuntime } from './runtime.js';
-import { GroupMember, type Machine, type Process, type SimState } from './state.js';
-import type { SimNode, SimPeer, SimRunner } from './subjects.js';
+import type { MakeLeaderEvent } from '../../core/events.ts';
+import type { Transport } from '../../runtime/transport.ts';
+import { DataChecker } from './data-checker.ts';
+import type { SimDisk } from './disk.ts';
+import type { InvariantChecker } from './invariant-checker.ts';
+import type { SimNetwork } from './network.ts';
+import { SimRandom } from './random.ts';
+import { SimRuntime } from './runtime.ts';
+import { GroupMember, type Machine, type Process, type SimState } from './state.ts';
+import type { SimNode, SimPeer, SimRunner } from './subjects.ts';
 
 /** The longest step of a job, in ms. */
 const STEP_MS = 500;

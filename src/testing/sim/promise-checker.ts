@@ -1,5 +1,5 @@
-import type { Report } from './checks.js';
-import type { Arrival } from './network.js';
+import type { Report } from './checks.ts';
+import type { Arrival } from './network.ts';
 
 /** Tolerance for floating-point error. */
 const ROUNDING_MS = 0.001;

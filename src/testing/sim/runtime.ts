@@ -1,6 +1,6 @@
-import type { Clock } from '../../runtime/clock.js';
-import type { SimRandom } from './random.js';
-import { type Scheduler, settle } from './scheduler.js';
+import type { Clock } from '../../runtime/clock.ts';
+import type { SimRandom } from './random.ts';
+import { type Scheduler, settle } from './scheduler.ts';
 
 /** A clock that can drift, stop and jump. */
 export class SimClock {

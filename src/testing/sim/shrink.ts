@@ -1,6 +1,6 @@
-import type { Fault } from './faults.js';
-import type { SimOptions } from './options.js';
-import { type SimReport, simulate } from './simulate.js';
+import type { Fault } from './faults.ts';
+import type { SimOptions } from './options.ts';
+import { type SimReport, simulate } from './simulate.ts';
 
 /** A reduced fault schedule that still violates the same invariant. */
 export interface ShrunkRun {

@@ -1,15 +1,15 @@
-import { RaftHost } from '../../host/host.js';
-import { RaftNode } from '../../node/node.js';
-import { errorField } from '../../runtime/errors.js';
-import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
-import type { Violation } from './checks.js';
-import { Clients, type DataReport } from './clients.js';
-import type { Fault } from './faults.js';
-import { inject } from './inject.js';
-import { heal } from './liveness.js';
-import { Load } from './load.js';
-import { Operator } from './operator.js';
-import { SIM_OPTION_NAMES, type SimOptions } from './options.js';
+import { RaftHost } from '../../host/host.ts';
+import { RaftNode } from '../../node/node.ts';
+import { errorField } from '../../runtime/errors.ts';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.ts';
+import type { Violation } from './checks.ts';
+import { Clients, type DataReport } from './clients.ts';
+import type { Fault } from './faults.ts';
+import { inject } from './inject.ts';
+import { heal } from './liveness.ts';
+import { Load } from './load.ts';
+import { Operator } from './operator.ts';
+import { SIM_OPTION_NAMES, type SimOptions } from './options.ts';
 import {
   type Cluster,
   describeCluster,
@@ -17,11 +17,11 @@ import {
   drawSchedule,
   FAULT_PHASE_TIMEOUTS,
   phaseMs,
-} from './plan.js';
-import { yieldToEventLoop } from './scheduler.js';
-import { Simulation } from './simulation.js';
-import { SimState } from './state.js';
-import { formatTimeline, type TimelineEntry } from './timeline.js';
+} from './plan.ts';
+import { yieldToEventLoop } from './scheduler.ts';
+import { Simulation } from './simulation.ts';
+import { SimState } from './state.ts';
+import { formatTimeline, type TimelineEntry } from './timeline.ts';
 
 /** The result of {@link simulate}. */
 export interface SimReport {

@@ -1,9 +1,9 @@
-import { SimDisk } from './disk.js';
-import { InvariantChecker } from './invariant-checker.js';
-import { SimNetwork } from './network.js';
-import { ProcessFactory } from './process-factory.js';
-import { settle, yieldToEventLoop } from './scheduler.js';
-import type { GroupMember, Machine, Process, SimState } from './state.js';
+import { SimDisk } from './disk.ts';
+import { InvariantChecker } from './invariant-checker.ts';
+import { SimNetwork } from './network.ts';
+import { ProcessFactory } from './process-factory.ts';
+import { settle, yieldToEventLoop } from './scheduler.ts';
+import type { GroupMember, Machine, Process, SimState } from './state.ts';
 
 /**
  * How many events run between yields to the real event loop. Counting events instead of time keeps runs

@@ -1,17 +1,17 @@
-import type { Member } from '../../core/membership.js';
-import type { StoredState } from '../../core/outputs.js';
-import type { RegistryLimits } from '../../core/registry/limits.js';
-import type { RaftHostOptions } from '../../host/host-options.js';
-import type { Stored } from '../../runtime/store/store.js';
-import type { CheckName, Report, Violation } from './checks.js';
-import type { DataChecker } from './data-checker.js';
-import { SimDisk } from './disk.js';
-import type { FaultTrigger } from './faults.js';
-import { SimRandom } from './random.js';
-import type { ClockRates, SimRuntime } from './runtime.js';
-import { Scheduler } from './scheduler.js';
-import type { SimGroupHost, SimHostClass, SimNode, SimNodeClass, SimPeer, SimRunner } from './subjects.js';
-import { Timeline } from './timeline.js';
+import type { Member } from '../../core/membership.ts';
+import type { StoredState } from '../../core/outputs.ts';
+import type { RegistryLimits } from '../../core/registry/limits.ts';
+import type { RaftHostOptions } from '../../host/host-options.ts';
+import type { Stored } from '../../runtime/store/store.ts';
+import type { CheckName, Report, Violation } from './checks.ts';
+import type { DataChecker } from './data-checker.ts';
+import { SimDisk } from './disk.ts';
+import type { FaultTrigger } from './faults.ts';
+import { SimRandom } from './random.ts';
+import type { ClockRates, SimRuntime } from './runtime.ts';
+import { Scheduler } from './scheduler.ts';
+import type { SimGroupHost, SimHostClass, SimNode, SimNodeClass, SimPeer, SimRunner } from './subjects.ts';
+import { Timeline } from './timeline.ts';
 
 /** A simulated process that runs a `RaftNode` or a `RaftHost`. */
 export interface Process {

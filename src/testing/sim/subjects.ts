@@ -1,10 +1,10 @@
-import type { Member } from '../../core/membership.js';
-import type { RaftHostOptions } from '../../host/host-options.js';
-import type { RaftNodeOptions } from '../../node/options.js';
-import type { AddPeerOptions, Published, WriteOptions } from '../../node/registry/client.js';
-import type { Datum, DatumListener, KeyPattern } from '../../node/registry/watchers.js';
-import type { Elector } from '../../runtime/elector.js';
-import type { Health } from '../../wire/metrics-reply.js';
+import type { Member } from '../../core/membership.ts';
+import type { RaftHostOptions } from '../../host/host-options.ts';
+import type { RaftNodeOptions } from '../../node/options.ts';
+import type { AddPeerOptions, Published, WriteOptions } from '../../node/registry/client.ts';
+import type { Datum, DatumListener, KeyPattern } from '../../node/registry/watchers.ts';
+import type { Elector } from '../../runtime/elector.ts';
+import type { Health } from '../../wire/metrics-reply.ts';
 
 /** What the simulator needs from both a `RaftNode` and a `RaftGroup`. */
 export interface SimPeer extends Pick<Elector, 'state' | 'term' | 'leader' | 'isLeader' | 'whileLeader'> {

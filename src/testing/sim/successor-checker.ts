@@ -1,7 +1,7 @@
-import type { RaftRequest } from '../../core/messages.js';
-import { resolveTiming } from '../../core/timing.js';
-import type { RaftReply } from '../../wire/replies.js';
-import type { GroupMember, Process, SimState } from './state.js';
+import type { RaftRequest } from '../../core/messages.ts';
+import { resolveTiming } from '../../core/timing.ts';
+import type { RaftReply } from '../../wire/replies.ts';
+import type { GroupMember, Process, SimState } from './state.ts';
 
 /** For how many election timeouts a request that has not succeeded may still be reported as failed. */
 const DOUBT_TIMEOUTS = 6;

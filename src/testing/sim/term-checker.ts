@@ -1,4 +1,4 @@
-import type { Report } from './checks.js';
+import type { Report } from './checks.ts';
 
 export interface TermAndVote {
   readonly term: number;

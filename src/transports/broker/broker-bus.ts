@@ -1,14 +1,14 @@
-import { isSameNodeId } from '../../core/node-id.js';
-import type { BusLink } from '../../runtime/health/bus-link.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import type { Bus, BusListener } from '../bus/bus.js';
-import { type BusMessage, isAddressedTo } from '../bus/bus-message.js';
-import type { Broker } from './broker.js';
-import { BusDiagnosis, ignoredText } from './diagnosis.js';
-import { type Incoming, readIncoming, SIGNATURE_BYTES } from './format.js';
-import type { BusSecretOptions } from './options.js';
-import { describeOpenBus, type SigningSettings, signingSettingsOf } from './settings.js';
-import { type Codec, PLAIN, Signer } from './signer.js';
+import { isSameNodeId } from '../../core/node-id.ts';
+import type { BusLink } from '../../runtime/health/bus-link.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import type { Bus, BusListener } from '../bus/bus.ts';
+import { type BusMessage, isAddressedTo } from '../bus/bus-message.ts';
+import type { Broker } from './broker.ts';
+import { BusDiagnosis, ignoredText } from './diagnosis.ts';
+import { type Incoming, readIncoming, SIGNATURE_BYTES } from './format.ts';
+import type { BusSecretOptions } from './options.ts';
+import { describeOpenBus, type SigningSettings, signingSettingsOf } from './settings.ts';
+import { type Codec, PLAIN, Signer } from './signer.ts';
 
 const WARNING_INTERVAL_MS = 60_000;
 

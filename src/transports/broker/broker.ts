@@ -1,8 +1,8 @@
-import { RaftError } from '../../core/errors.js';
-import { reasonOf } from '../../runtime/reason.js';
-import { maskUrls } from '../../runtime/short-error.js';
-import type { BusListener } from '../bus/bus.js';
-import type { BusMessage, Envelope } from '../bus/bus-message.js';
+import { RaftError } from '../../core/errors.ts';
+import { reasonOf } from '../../runtime/reason.ts';
+import { maskUrls } from '../../runtime/short-error.ts';
+import type { BusListener } from '../bus/bus.ts';
+import type { BusMessage, Envelope } from '../bus/bus-message.ts';
 
 /** How long startup waits for the broker, in ms. */
 const SUBSCRIBE_TIMEOUT_MS = 5_000;

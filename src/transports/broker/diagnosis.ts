@@ -1,10 +1,10 @@
-import type { LinkDoubt } from '../../runtime/health/bus-link.js';
-import { TICK_MS } from '../bus/bus.js';
-import type { BusMessage } from '../bus/bus-message.js';
-import type { Broker } from './broker.js';
-import { IgnoredPeers } from './ignored-peers.js';
-import { LinkWatch } from './link-watch.js';
-import { Silences } from './silences.js';
+import type { LinkDoubt } from '../../runtime/health/bus-link.ts';
+import { TICK_MS } from '../bus/bus.ts';
+import type { BusMessage } from '../bus/bus-message.ts';
+import type { Broker } from './broker.ts';
+import { IgnoredPeers } from './ignored-peers.ts';
+import { LinkWatch } from './link-watch.ts';
+import { Silences } from './silences.ts';
 
 const MIN_TIMEOUT_MS = 2_000;
 // A peer without a leader sends something in every election timeout.

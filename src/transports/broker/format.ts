@@ -1,6 +1,6 @@
 // The text of a message on a broker. See "Messages on a bus" in protocol.md.
-import { tryParseJson } from '../../wire/parse-json.js';
-import { type BusMessage, type Envelope, isBusMessage, isEnvelope } from '../bus/bus-message.js';
+import { tryParseJson } from '../../wire/parse-json.ts';
+import { type BusMessage, type Envelope, isBusMessage, isEnvelope } from '../bus/bus-message.ts';
 
 /** An upper bound on what signing adds to a message. */
 export const SIGNATURE_BYTES = 96;

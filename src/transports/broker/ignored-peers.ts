@@ -1,4 +1,4 @@
-import { nodeIdKey } from '../../core/node-id.js';
+import { nodeIdKey } from '../../core/node-id.ts';
 
 // Anyone on the bus can invent senders.
 const MAX_SENDERS = 100;

@@ -1,6 +1,6 @@
-import { isSameNodeId } from '../../core/node-id.js';
-import type { BusMessage, Envelope } from '../bus/bus-message.js';
-import { type Broker, soleRecipient } from './broker.js';
+import { isSameNodeId } from '../../core/node-id.ts';
+import type { BusMessage, Envelope } from '../bus/bus-message.ts';
+import { type Broker, soleRecipient } from './broker.ts';
 
 const SUSPECT_AFTER_TICKS = 2;
 const BROKEN_AFTER_MESSAGES = 3;

@@ -1,4 +1,4 @@
-import type { RaftWarning } from '../../runtime/health/warnings.js';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
 
 /**
  * The warnings about each list that `secretsFromEnv()` has returned. The bus that is given a list emits them,

@@ -1,16 +1,16 @@
-import { checkOption, RaftError } from '../../core/errors.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
-import { builtInModule } from '../../workarounds/built-in-modules.js';
+import { checkOption, RaftError } from '../../core/errors.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.ts';
+import { builtInModule } from '../../workarounds/built-in-modules.ts';
 import {
   AUTH_WINDOW_MS,
   checkSecretOptions,
   checkUnauthenticated,
   refuseUnauthenticated,
   secretsOf,
-} from '../shared/secret.js';
-import type { BusSecretOptions } from './options.js';
-import { SECRET_WARNINGS } from './secret-warnings.js';
+} from '../shared/secret.ts';
+import type { BusSecretOptions } from './options.ts';
+import { SECRET_WARNINGS } from './secret-warnings.ts';
 
 const RISK = 'so anyone who can publish on the bus can act as a cluster member';
 

@@ -1,5 +1,5 @@
-import type { BusMessage } from '../bus/bus-message.js';
-import { TimeWindow } from '../shared/secret.js';
+import type { BusMessage } from '../bus/bus-message.ts';
+import { TimeWindow } from '../shared/secret.ts';
 import {
   bodyOf,
   DIGEST_LENGTH,
@@ -7,9 +7,9 @@ import {
   type Incoming,
   parseSigned,
   type SignedText,
-} from './format.js';
-import { SeenNumbers } from './seen-numbers.js';
-import type { SigningSettings } from './settings.js';
+} from './format.ts';
+import { SeenNumbers } from './seen-numbers.ts';
+import type { SigningSettings } from './settings.ts';
 
 /** Why a message was dropped. */
 export interface Rejection {

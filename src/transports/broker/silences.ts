@@ -1,5 +1,5 @@
-import { nodeIdKey } from '../../core/node-id.js';
-import type { BusMessage } from '../bus/bus-message.js';
+import { nodeIdKey } from '../../core/node-id.ts';
+import type { BusMessage } from '../bus/bus-message.ts';
 
 /** How long each peer has sent nothing at all, counted from the first request that it left unanswered. */
 export class Silences {

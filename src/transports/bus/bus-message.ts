@@ -1,5 +1,5 @@
-import { isSameNodeId } from '../../core/node-id.js';
-import type { Frame } from '../shared/rpc-channel.js';
+import { isSameNodeId } from '../../core/node-id.ts';
+import type { Frame } from '../shared/rpc-channel.ts';
 
 /** The sender and recipients of a message. */
 export interface Envelope {

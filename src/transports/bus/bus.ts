@@ -1,11 +1,11 @@
-import { RaftError } from '../../core/errors.js';
-import type { RaftRequest } from '../../core/messages.js';
-import { isSameNodeId, nodeIdKey } from '../../core/node-id.js';
-import { BUS_LINK, type BusLink, recordBusLink } from '../../runtime/health/bus-link.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../../runtime/transport.js';
-import { RpcChannel, stopped } from '../shared/rpc-channel.js';
-import { type BusMessage, isAddressedTo, isBusMessage } from './bus-message.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import { isSameNodeId, nodeIdKey } from '../../core/node-id.ts';
+import { BUS_LINK, type BusLink, recordBusLink } from '../../runtime/health/bus-link.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../../runtime/transport.ts';
+import { RpcChannel, stopped } from '../shared/rpc-channel.ts';
+import { type BusMessage, isAddressedTo, isBusMessage } from './bus-message.ts';
 
 /** How often to check the liveness of peers with pending requests, and to tick the bus, in ms. */
 export const TICK_MS = 250;

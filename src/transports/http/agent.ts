@@ -3,9 +3,9 @@ import { Agent, type RequestOptions } from 'node:http';
 import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
-import { connect, openSocket } from '../shared/connect.js';
-import { systemAddressesOf } from '../shared/dns.js';
-import type { Endpoint } from '../shared/endpoint.js';
+import { connect, openSocket } from '../shared/connect.ts';
+import { systemAddressesOf } from '../shared/dns.ts';
+import type { Endpoint } from '../shared/endpoint.ts';
 
 /**
  * How long to keep a connection that has never been used, in ms. raftbeat's server closes such a connection

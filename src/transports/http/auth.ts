@@ -1,7 +1,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import { RaftError } from '../../core/errors.js';
-import { SIGNATURE_USED, SIGNED_BEFORE_START } from '../../wire/phrases.js';
-import { TimeWindow } from '../shared/secret.js';
+import { RaftError } from '../../core/errors.ts';
+import { SIGNATURE_USED, SIGNED_BEFORE_START } from '../../wire/phrases.ts';
+import { TimeWindow } from '../shared/secret.ts';
 
 /** Carries the signature of a request or reply. */
 export const AUTH_HEADER = 'x-raftbeat-auth';

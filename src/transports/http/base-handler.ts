@@ -1,12 +1,12 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { type ErrorReply, RaftError } from '../../core/errors.js';
-import { errorField } from '../../runtime/errors.js';
-import type { RaftReply } from '../../wire/replies.js';
-import { AUTH_HEADER } from './auth.js';
-import { BodyReader } from './bodies.js';
-import { CONTENT_TYPE, statusOf } from './wire.js';
+import { type ErrorReply, RaftError } from '../../core/errors.ts';
+import { errorField } from '../../runtime/errors.ts';
+import type { RaftReply } from '../../wire/replies.ts';
+import { AUTH_HEADER } from './auth.ts';
+import { BodyReader } from './bodies.ts';
+import { CONTENT_TYPE, statusOf } from './wire.ts';
 
 /** How long shutdown waits for in-flight responses, in ms. */
 const GRACE_MS = 250;

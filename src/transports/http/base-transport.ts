@@ -1,13 +1,13 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
-import { RaftError } from '../../core/errors.js';
-import type { RaftRequest } from '../../core/messages.js';
-import { withoutAdminCommands } from '../../node/controller.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { declareOpen } from '../../runtime/open-endpoints.js';
-import { grantingSchedules } from '../../runtime/operations/command.js';
-import type { Receive, RequestOptions, Transport } from '../../runtime/transport.js';
-import { checkEndpoint } from '../shared/endpoint.js';
-import { refuseUnauthenticated } from '../shared/secret.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import { withoutAdminCommands } from '../../node/controller.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { declareOpen } from '../../runtime/open-endpoints.ts';
+import { grantingSchedules } from '../../runtime/operations/command.ts';
+import type { Receive, RequestOptions, Transport } from '../../runtime/transport.ts';
+import { checkEndpoint } from '../shared/endpoint.ts';
+import { refuseUnauthenticated } from '../shared/secret.ts';
 import {
   type BaseHandler,
   closeAfter,
@@ -18,7 +18,7 @@ import {
   rejectUpgrade,
   send,
   type UpgradeHandler,
-} from './base-handler.js';
+} from './base-handler.ts';
 import {
   admitsAnyone,
   describeMissingAuthentication,
@@ -26,18 +26,18 @@ import {
   exposedAddressOfSocket,
   isUnauthenticated,
   noAuthentication,
-} from './exposure.js';
-import { checkMistakes, checkResponse } from './mistakes.js';
+} from './exposure.ts';
+import { checkMistakes, checkResponse } from './mistakes.ts';
 import {
   BODY_LIMIT_BYTES,
   type HttpSettings,
   type HttpTransportOptions,
   settingsOf,
   validate,
-} from './options.js';
-import { OwnCertificate } from './own-certificate.js';
-import { type HttpListener, listenerFor } from './server.js';
-import { TlsReloader } from './tls-reloader.js';
+} from './options.ts';
+import { OwnCertificate } from './own-certificate.ts';
+import { type HttpListener, listenerFor } from './server.ts';
+import { TlsReloader } from './tls-reloader.ts';
 
 /**
  * The parts of a running transport.

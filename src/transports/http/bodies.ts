@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
-import { RaftError } from '../../core/errors.js';
-import { isShort, parseJsonIncrementally } from '../../wire/parse-json.js';
+import { RaftError } from '../../core/errors.ts';
+import { isShort, parseJsonIncrementally } from '../../wire/parse-json.ts';
 
 /**
  * The memory budget, as a multiple of the body limit. There is one such budget for the bodies being read, and

@@ -1,10 +1,10 @@
 // Diagnoses failed requests for the HTTP and WebSocket clients.
 import type { IncomingMessage } from 'node:http';
-import { RaftError } from '../../core/errors.js';
-import { reasonOf } from '../../runtime/reason.js';
-import { tryParseJson } from '../../wire/parse-json.js';
-import { answeringId } from '../../wire/phrases.js';
-import { mediaType } from './wire.js';
+import { RaftError } from '../../core/errors.ts';
+import { reasonOf } from '../../runtime/reason.ts';
+import { tryParseJson } from '../../wire/parse-json.ts';
+import { answeringId } from '../../wire/phrases.ts';
+import { mediaType } from './wire.ts';
 
 /** The statuses with which a proxy reports that its backend is down. */
 const GATEWAY_ERRORS: ReadonlySet<unknown> = new Set([502, 503, 504]);

@@ -1,13 +1,13 @@
 import * as http from 'node:http';
-import { RaftError } from '../../core/errors.js';
-import type { RaftRequest } from '../../core/messages.js';
-import { parseJson } from '../../wire/parse-json.js';
-import type { SchedulesRequest } from '../../wire/schedules.js';
-import { type Endpoint, parseEndpoint } from '../shared/endpoint.js';
-import { aborted, stopped } from '../shared/rpc-channel.js';
-import { PeerAgent, type PeerRequestOptions } from './agent.js';
-import { AUTH_HEADER, type Signature } from './auth.js';
-import { BodyReader } from './bodies.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import { parseJson } from '../../wire/parse-json.ts';
+import type { SchedulesRequest } from '../../wire/schedules.ts';
+import { type Endpoint, parseEndpoint } from '../shared/endpoint.ts';
+import { aborted, stopped } from '../shared/rpc-channel.ts';
+import { PeerAgent, type PeerRequestOptions } from './agent.ts';
+import { AUTH_HEADER, type Signature } from './auth.ts';
+import { BodyReader } from './bodies.ts';
 import {
   differentNode,
   foreignReply,
@@ -15,10 +15,10 @@ import {
   unreachable,
   unreadableReply,
   unsignedReply,
-} from './client-errors.js';
-import type { HttpSettings } from './options.js';
-import { type Permit, RequestLimiter } from './request-limiter.js';
-import { CONTENT_TYPE, encodeHeader, MISDIRECTED, mediaType, TO_HEADER } from './wire.js';
+} from './client-errors.ts';
+import type { HttpSettings } from './options.ts';
+import { type Permit, RequestLimiter } from './request-limiter.ts';
+import { CONTENT_TYPE, encodeHeader, MISDIRECTED, mediaType, TO_HEADER } from './wire.ts';
 
 /**
  * The client's keep-alive timeout, in ms. It is longer than any sensible heartbeat interval, and half of the

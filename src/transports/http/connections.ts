@@ -1,6 +1,6 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { remoteAddressOf } from './base-handler.js';
+import { remoteAddressOf } from './base-handler.ts';
 
 /**
  * The connection limit. It is more than any cluster needs, but low enough to leave file descriptors for the

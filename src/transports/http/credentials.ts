@@ -1,7 +1,7 @@
 // Reads and checks TLS credentials. Node accepts several broken ones, and then fails or trusts the wrong peers.
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
-import type { HttpTlsOptions } from './options.js';
+import type { HttpTlsOptions } from './options.ts';
 
 const FIELDS = ['key', 'cert', 'ca', 'crl', 'pfx', 'passphrase'] as const;
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';

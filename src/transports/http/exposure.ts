@@ -1,11 +1,11 @@
 // Decides whether clients can reach a node without authentication. In development, that only earns a warning.
 import type { Server, Socket } from 'node:net';
 import type { TLSSocket, TlsOptions } from 'node:tls';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { isLoopback } from '../shared/endpoint.js';
-import { GOOD_SECRET } from '../shared/secret.js';
-import { isEmpty } from './credentials.js';
-import type { HttpTransportOptions } from './options.js';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { isLoopback } from '../shared/endpoint.ts';
+import { GOOD_SECRET } from '../shared/secret.ts';
+import { isEmpty } from './credentials.ts';
+import type { HttpTransportOptions } from './options.ts';
 
 /**
  * Returns the server's address if the server listens beyond loopback and does not require client

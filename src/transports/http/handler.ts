@@ -1,12 +1,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { RaftError, textOf } from '../../core/errors.js';
-import { isSameNodeId } from '../../core/node-id.js';
-import type { Receive } from '../../runtime/transport.js';
-import { misdirectedText } from '../../wire/phrases.js';
-import { AUTH_HEADER, type HttpAuth, signableRead } from './auth.js';
-import { BaseHandler, type HttpReply, jsonResponse, remoteAddressOf } from './base-handler.js';
-import type { HttpSettings } from './options.js';
-import { StatusPage } from './page.js';
+import { RaftError, textOf } from '../../core/errors.ts';
+import { isSameNodeId } from '../../core/node-id.ts';
+import type { Receive } from '../../runtime/transport.ts';
+import { misdirectedText } from '../../wire/phrases.ts';
+import { AUTH_HEADER, type HttpAuth, signableRead } from './auth.ts';
+import { BaseHandler, type HttpReply, jsonResponse, remoteAddressOf } from './base-handler.ts';
+import type { HttpSettings } from './options.ts';
+import { StatusPage } from './page.ts';
 import {
   CONTENT_TYPE,
   decodeHeader,
@@ -15,7 +15,7 @@ import {
   MISDIRECTED,
   mediaType,
   TO_HEADER,
-} from './wire.js';
+} from './wire.ts';
 
 /**
  * The limit on concurrent `GET` requests, which are unauthenticated without a secret, but share a queue with peer

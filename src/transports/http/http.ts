@@ -1,12 +1,12 @@
 /** @module raftbeat/http */
 
-import type { Receive } from '../../runtime/transport.js';
-import { BaseHttpTransport, type HttpParts } from './base-transport.js';
-import { HttpClient } from './client.js';
-import { HttpHandler } from './handler.js';
-import type { HttpSettings } from './options.js';
+import type { Receive } from '../../runtime/transport.ts';
+import { BaseHttpTransport, type HttpParts } from './base-transport.ts';
+import { HttpClient } from './client.ts';
+import { HttpHandler } from './handler.ts';
+import type { HttpSettings } from './options.ts';
 
-export type { HttpTlsOptions, HttpTransportOptions } from './options.js';
+export type { HttpTlsOptions, HttpTransportOptions } from './options.ts';
 
 /**
  * A transport that sends JSON over HTTP/1.1 keep-alive connections, as `POST {path}/{type}`.
@@ -37,4 +37,4 @@ export class HttpTransport extends BaseHttpTransport {
     return { client: new HttpClient(settings), inbound: new HttpHandler({ ...settings, local, receive }) };
   }
 }
-export type { RequestHandler } from './base-handler.js';
+export type { RequestHandler } from './base-handler.ts';

@@ -1,9 +1,9 @@
 // Rejects ways to set up the transport that Node would accept, with an effect that nobody intends.
 import type { ServerResponse } from 'node:http';
-import { checkOption, RaftError } from '../../core/errors.js';
-import { hasMethods } from '../../runtime/options/options.js';
-import { isEmpty } from './credentials.js';
-import type { HttpTransportOptions } from './options.js';
+import { checkOption, RaftError } from '../../core/errors.ts';
+import { hasMethods } from '../../runtime/options/options.ts';
+import { isEmpty } from './credentials.ts';
+import type { HttpTransportOptions } from './options.ts';
 
 const IF_UNDEFINED = { host: 'all interfaces', port: 'a random port' } as const;
 

@@ -1,12 +1,12 @@
 import type { Server } from 'node:http';
 import { Server as TlsServer } from 'node:https';
 import type { SecureContextOptions } from 'node:tls';
-import { checkOption } from '../../core/errors.js';
-import { GOOD_TOKEN, isSendableToken } from '../../observe/dashboard/token.js';
-import { refusePlaceholders } from '../../runtime/options/secret-mistakes.js';
-import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
-import { AUTH_WINDOW_MS, checkSecretOptions, checkUnauthenticated, secretsOf } from '../shared/secret.js';
-import { HttpAuth } from './auth.js';
+import { checkOption } from '../../core/errors.ts';
+import { GOOD_TOKEN, isSendableToken } from '../../observe/dashboard/token.ts';
+import { refusePlaceholders } from '../../runtime/options/secret-mistakes.ts';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.ts';
+import { AUTH_WINDOW_MS, checkSecretOptions, checkUnauthenticated, secretsOf } from '../shared/secret.ts';
+import { HttpAuth } from './auth.ts';
 
 export const BODY_LIMIT_BYTES = 1_048_576;
 

@@ -1,9 +1,9 @@
 import type { X509Certificate } from 'node:crypto';
 import type { SecureContextOptions } from 'node:tls';
-import { RaftError } from '../../core/errors.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { hasExpired, isForClients, readCertificate } from './credentials.js';
-import type { HttpTlsOptions } from './options.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { hasExpired, isForClients, readCertificate } from './credentials.ts';
+import type { HttpTlsOptions } from './options.ts';
 
 /** The expiry is polled, because one long timer would miss a clock correction or a suspend. */
 const EXPIRY_CHECK_MS = 5_000;

@@ -1,21 +1,21 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { RaftError } from '../../core/errors.js';
+import { RaftError } from '../../core/errors.ts';
 import {
   asksForHtml,
   checkToken,
   type PageRequest,
   pageRequestOf,
   respond,
-} from '../../observe/dashboard/respond.js';
-import { htmlResponse, PAGE_HEADERS, type PageResponse } from '../../observe/dashboard/responses.js';
-import { askLocally } from '../../runtime/operations/command.js';
-import { reportOf, viewOf } from '../../runtime/operations/report.js';
-import type { Receive } from '../../runtime/transport.js';
-import { errorReply } from '../../wire/error-reply.js';
-import type { HostMetrics, RaftMetrics } from '../../wire/metrics-reply.js';
-import type { JobsReport, SchedulesReply, SchedulesRequest } from '../../wire/schedules.js';
-import type { HttpReply } from './base-handler.js';
-import type { UiSettings } from './options.js';
+} from '../../observe/dashboard/respond.ts';
+import { htmlResponse, PAGE_HEADERS, type PageResponse } from '../../observe/dashboard/responses.ts';
+import { askLocally } from '../../runtime/operations/command.ts';
+import { reportOf, viewOf } from '../../runtime/operations/report.ts';
+import type { Receive } from '../../runtime/transport.ts';
+import { errorReply } from '../../wire/error-reply.ts';
+import type { HostMetrics, RaftMetrics } from '../../wire/metrics-reply.ts';
+import type { JobsReport, SchedulesReply, SchedulesRequest } from '../../wire/schedules.ts';
+import type { HttpReply } from './base-handler.ts';
+import type { UiSettings } from './options.ts';
 
 const UPDATE_MS = 500;
 const MAX_VIEWERS = 32;

@@ -1,4 +1,4 @@
-import { aborted, stopped } from '../shared/rpc-channel.js';
+import { aborted, stopped } from '../shared/rpc-channel.ts';
 
 /**
  * A peer is throttled once this many requests to it are overdue, meaning that their callers have stopped

@@ -7,8 +7,8 @@ import {
 import { createServer as createHttpsServer, Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import type { SecureContextOptions, TlsOptions } from 'node:tls';
-import { RaftError } from '../../core/errors.js';
-import { checkEndpoint, type Endpoint, parseEndpoint } from '../shared/endpoint.js';
+import { RaftError } from '../../core/errors.ts';
+import { checkEndpoint, type Endpoint, parseEndpoint } from '../shared/endpoint.ts';
 import {
   closeAfter,
   jsonResponse,
@@ -18,12 +18,12 @@ import {
   rejectUpgrade,
   send,
   type UpgradeHandler,
-} from './base-handler.js';
-import { CLIENT_IDLE_MS } from './client.js';
-import { ConnectionTracker } from './connections.js';
-import type { HttpTransportOptions } from './options.js';
-import type { ServedTls } from './own-certificate.js';
-import { type StoppedPath, StoppedPaths } from './stopped-paths.js';
+} from './base-handler.ts';
+import { CLIENT_IDLE_MS } from './client.ts';
+import { ConnectionTracker } from './connections.ts';
+import type { HttpTransportOptions } from './options.ts';
+import type { ServedTls } from './own-certificate.ts';
+import { type StoppedPath, StoppedPaths } from './stopped-paths.ts';
 
 /**
  * The timeout for receiving a request or completing a TLS handshake, in ms. It can be short because a

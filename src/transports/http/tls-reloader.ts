@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import type { SecureContextOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { reasonOf } from '../../runtime/reason.js';
-import { checkCredentials, credentialsOf } from './credentials.js';
-import type { HttpTlsOptions } from './options.js';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { reasonOf } from '../../runtime/reason.ts';
+import { checkCredentials, credentialsOf } from './credentials.ts';
+import type { HttpTlsOptions } from './options.ts';
 
 const RELOAD_MS = 5_000;
 /** A single failure is normal, because a key and its certificate are not replaced at the same instant. */

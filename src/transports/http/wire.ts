@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import type { RaftErrorCode } from '../../core/errors.js';
-import type { RaftRequest } from '../../core/messages.js';
+import type { RaftErrorCode } from '../../core/errors.ts';
+import type { RaftRequest } from '../../core/messages.ts';
 
 /**
  * The media type of peer traffic. It is not `application/json`, so that the application's body parsers skip

@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
 
 /** Nacos's routes for registering, updating and listing instances, under any context path. */
 const INSTANCE_ROUTE = /\/v1\/ns\/instance(\/|$)/;

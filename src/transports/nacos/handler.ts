@@ -1,11 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { RaftRequest } from '../../core/messages.js';
-import type { Receive } from '../../runtime/transport.js';
-import type { RaftReply } from '../../wire/replies.js';
-import { BaseHandler, type HttpReply, remoteAddressOf } from '../http/base-handler.js';
-import { mediaType } from '../http/wire.js';
-import { writeRefusal, writeReply } from './replies.js';
-import { FORWARDED_HEADER, methodsOf, readRequest } from './requests.js';
+import type { RaftRequest } from '../../core/messages.ts';
+import type { Receive } from '../../runtime/transport.ts';
+import type { RaftReply } from '../../wire/replies.ts';
+import { BaseHandler, type HttpReply, remoteAddressOf } from '../http/base-handler.ts';
+import { mediaType } from '../http/wire.ts';
+import { writeRefusal, writeReply } from './replies.ts';
+import { FORWARDED_HEADER, methodsOf, readRequest } from './requests.ts';
 
 /**
  * The body size limit for each route, which applies both before and after decompression. The limits differ

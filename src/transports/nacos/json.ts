@@ -1,4 +1,4 @@
-import type { PeerSnapshot } from '../../core/peer.js';
+import type { PeerSnapshot } from '../../core/peer.ts';
 
 /**
  * Serializes `value` so that URL decoding leaves it unchanged, because Nacos decodes most bodies once or

@@ -1,17 +1,17 @@
 /** @module raftbeat/nacos */
 
-import { RaftError } from '../../core/errors.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import type { Receive } from '../../runtime/transport.js';
-import { BaseHttpTransport, type HttpParts } from '../http/base-transport.js';
-import { type HttpOutgoing, RawHttpClient } from '../http/client.js';
-import type { HttpSettings, HttpTransportOptions } from '../http/options.js';
-import { watchClientRequests } from './client-requests.js';
-import { NacosHandler } from './handler.js';
-import { mayBeWrongServer, readReply } from './replies.js';
-import { writeRequest } from './requests.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import type { Receive } from '../../runtime/transport.ts';
+import { BaseHttpTransport, type HttpParts } from '../http/base-transport.ts';
+import { type HttpOutgoing, RawHttpClient } from '../http/client.ts';
+import type { HttpSettings, HttpTransportOptions } from '../http/options.ts';
+import { watchClientRequests } from './client-requests.ts';
+import { NacosHandler } from './handler.ts';
+import { mayBeWrongServer, readReply } from './replies.ts';
+import { writeRequest } from './requests.ts';
 
-export { NacosDatumFiles } from '../../stores/nacos-files.js';
+export { NacosDatumFiles } from '../../stores/nacos-files.ts';
 
 /**
  * The maximum size of a request's URL and headers together. This is the same limit that the Nacos startup

@@ -1,13 +1,13 @@
-import { type ErrorReply, RaftError, type RaftErrorCode } from '../../core/errors.js';
-import type { RaftRequest } from '../../core/messages.js';
-import type { NacosDatumsReply } from '../../core/nacos/messages.js';
-import { isSameNodeId } from '../../core/node-id.js';
-import type { PeerSnapshot } from '../../core/peer.js';
-import { parseJson, tryParseJson } from '../../wire/parse-json.js';
-import type { LeaderReply, RaftReply, StateReply } from '../../wire/replies.js';
-import type { HttpReply } from '../http/base-handler.js';
-import type { HttpIncoming } from '../http/client.js';
-import { peerFields, wirePeer } from './json.js';
+import { type ErrorReply, RaftError, type RaftErrorCode } from '../../core/errors.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import type { NacosDatumsReply } from '../../core/nacos/messages.ts';
+import { isSameNodeId } from '../../core/node-id.ts';
+import type { PeerSnapshot } from '../../core/peer.ts';
+import { parseJson, tryParseJson } from '../../wire/parse-json.ts';
+import type { LeaderReply, RaftReply, StateReply } from '../../wire/replies.ts';
+import type { HttpReply } from '../http/base-handler.ts';
+import type { HttpIncoming } from '../http/client.ts';
+import { peerFields, wirePeer } from './json.ts';
 
 const JSON_TYPE = 'application/json;charset=UTF-8';
 const TEXT_TYPE = 'text/plain;charset=UTF-8';

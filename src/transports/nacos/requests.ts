@@ -1,10 +1,10 @@
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
-import { RaftError } from '../../core/errors.js';
-import type { RaftRequest } from '../../core/messages.js';
-import { errorField } from '../../runtime/errors.js';
-import type { HttpOutgoing } from '../http/client.js';
-import { peerFields, urlProofJson, wirePeer } from './json.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import { errorField } from '../../runtime/errors.ts';
+import type { HttpOutgoing } from '../http/client.ts';
+import { peerFields, urlProofJson, wirePeer } from './json.ts';
 
 const gzip = promisify(zlib.gzip);
 const gunzip: (body: Buffer, options: zlib.ZlibOptions) => Promise<Buffer> = promisify(zlib.gunzip);

@@ -1,4 +1,4 @@
-import type { BusSecretOptions } from '../broker/options.js';
+import type { BusSecretOptions } from '../broker/options.ts';
 
 /** Options for {@link PubSubTransport}. */
 export interface PubSubTransportOptions extends BusSecretOptions {

@@ -1,4 +1,4 @@
-import { shortError } from '../../runtime/short-error.js';
+import { shortError } from '../../runtime/short-error.ts';
 
 /** How long calls may stay unsettled before that is reported. */
 const STALL_SECONDS = 5;

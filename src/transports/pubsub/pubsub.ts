@@ -1,11 +1,11 @@
 /** @module raftbeat/pubsub */
 
-import { checkOption } from '../../core/errors.js';
-import { BrokerBus } from '../broker/broker-bus.js';
-import { checkBusOptionNames } from '../broker/settings.js';
-import { BusTransport } from '../bus/bus.js';
-import type { PubSubTransportOptions } from './options.js';
-import { TopicBroker } from './topic-broker.js';
+import { checkOption } from '../../core/errors.ts';
+import { BrokerBus } from '../broker/broker-bus.ts';
+import { checkBusOptionNames } from '../broker/settings.ts';
+import { BusTransport } from '../bus/bus.ts';
+import type { PubSubTransportOptions } from './options.ts';
+import { TopicBroker } from './topic-broker.ts';
 
 export type { PubSubTransportOptions };
 

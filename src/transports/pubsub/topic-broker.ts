@@ -1,9 +1,9 @@
-import { RaftError } from '../../core/errors.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { type Broker, type BrokerListener, subscribeWithTimeout } from '../broker/broker.js';
-import type { BusMessage } from '../bus/bus-message.js';
-import type { PubSubTransportOptions } from './options.js';
-import { Publisher } from './publisher.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { type Broker, type BrokerListener, subscribeWithTimeout } from '../broker/broker.ts';
+import type { BusMessage } from '../bus/bus-message.ts';
+import type { PubSubTransportOptions } from './options.ts';
+import { Publisher } from './publisher.ts';
 
 /** How long each step of a shutdown waits for the client. */
 const CLOSE_STEP_MS = 500;

@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { RaftError } from '../../core/errors.js';
-import { reasonOf } from '../../runtime/reason.js';
-import { type BrokerListener, withTimeout } from '../broker/broker.js';
-import type { RedisTransportClient, RedisTransportSubscriber } from './clients.js';
+import { RaftError } from '../../core/errors.ts';
+import { reasonOf } from '../../runtime/reason.ts';
+import { type BrokerListener, withTimeout } from '../broker/broker.ts';
+import type { RedisTransportClient, RedisTransportSubscriber } from './clients.ts';
 
 /**
  * How often a node publishes a probe message to itself, in ms. The subscriber reconnects after

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import * as net from 'node:net';
 import * as tls from 'node:tls';
-import { addressesOf } from './dns.js';
-import type { Endpoint } from './endpoint.js';
+import { addressesOf } from './dns.ts';
+import type { Endpoint } from './endpoint.ts';
 
 /**
  * Timeout of a TCP connection attempt, in ms. The timeout is short to speed up recovery from a network

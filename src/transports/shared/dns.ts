@@ -2,7 +2,7 @@ import type { LookupAddress } from 'node:dns';
 import { lookup, Resolver } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { candidatesOf, isNoRecords } from '../../discovery/dns-search.js';
+import { candidatesOf, isNoRecords } from '../../discovery/dns-search.ts';
 
 /** How long to wait for the system resolver before also querying DNS directly, in ms. */
 const SLOW_LOOKUP_MS = 1_000;

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { RaftError } from '../../core/errors.js';
+import { RaftError } from '../../core/errors.ts';
 
 export interface Endpoint {
   /** A host name or IP address. IPv6 addresses have no brackets. */

@@ -1,7 +1,7 @@
-import { RaftError, textOf } from '../../core/errors.js';
-import type { RaftRequest } from '../../core/messages.js';
-import type { Receive } from '../../runtime/transport.js';
-import type { RaftReply } from '../../wire/replies.js';
+import { RaftError, textOf } from '../../core/errors.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import type { Receive } from '../../runtime/transport.ts';
+import type { RaftReply } from '../../wire/replies.ts';
 
 /** The limit on concurrent inbound requests per channel. A well-behaved peer needs only a few. */
 const MAX_INBOUND = 1_000;

@@ -1,7 +1,7 @@
 // The rules for secrets and signed timestamps, which are the same over HTTP and on a bus.
-import { checkOption } from '../../core/errors.js';
-import { refuseOutsideDevelopment } from '../../runtime/development.js';
-import { refusePlaceholders } from '../../runtime/options/secret-mistakes.js';
+import { checkOption } from '../../core/errors.ts';
+import { refuseOutsideDevelopment } from '../../runtime/development.ts';
+import { refusePlaceholders } from '../../runtime/options/secret-mistakes.ts';
 
 export const AUTH_WINDOW_MS = 30_000;
 const MIN_SECRET_LENGTH = 16;

@@ -1,19 +1,19 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { RaftError, textOf } from '../../core/errors.js';
-import { tryParseJson } from '../../wire/parse-json.js';
-import { WebSocket, WebSocketServer } from '../../workarounds/esbuild/ws.js';
-import { overConnection } from '../../workarounds/ws-connection.js';
-import { rejectUpgrade, type UpgradeHandler } from '../http/base-handler.js';
-import { BodyReader } from '../http/bodies.js';
-import { differentNode, foreignReply, rejectingNode, unreachable } from '../http/client-errors.js';
-import type { HttpSettings } from '../http/options.js';
-import { CONTENT_TYPE, mediaType } from '../http/wire.js';
-import { connect, HANDSHAKE_MS } from '../shared/connect.js';
-import { parseEndpoint } from '../shared/endpoint.js';
-import { aborted } from '../shared/rpc-channel.js';
-import type { Handshake, PeerIdentity } from './handshake.js';
-import { wsLimits } from './ws-limits.js';
+import { RaftError, textOf } from '../../core/errors.ts';
+import { tryParseJson } from '../../wire/parse-json.ts';
+import { WebSocket, WebSocketServer } from '../../workarounds/esbuild/ws.ts';
+import { overConnection } from '../../workarounds/ws-connection.ts';
+import { rejectUpgrade, type UpgradeHandler } from '../http/base-handler.ts';
+import { BodyReader } from '../http/bodies.ts';
+import { differentNode, foreignReply, rejectingNode, unreachable } from '../http/client-errors.ts';
+import type { HttpSettings } from '../http/options.ts';
+import { CONTENT_TYPE, mediaType } from '../http/wire.ts';
+import { connect, HANDSHAKE_MS } from '../shared/connect.ts';
+import { parseEndpoint } from '../shared/endpoint.ts';
+import { aborted } from '../shared/rpc-channel.ts';
+import type { Handshake, PeerIdentity } from './handshake.ts';
+import { wsLimits } from './ws-limits.ts';
 
 export interface LinkingOptions extends Pick<HttpSettings, 'address' | 'tls'> {
   readonly path: string;

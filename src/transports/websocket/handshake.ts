@@ -1,12 +1,12 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import { RaftError } from '../../core/errors.js';
-import { isSameNodeId } from '../../core/node-id.js';
-import { misdirectedText } from '../../wire/phrases.js';
-import { AUTH_HEADER, type HttpAuth } from '../http/auth.js';
-import { differentNode } from '../http/client-errors.js';
-import { decodeHeader, encodeHeader, TO_HEADER } from '../http/wire.js';
-import type { LinkPeer } from './link.js';
-import { MessageSigner } from './message-signer.js';
+import { RaftError } from '../../core/errors.ts';
+import { isSameNodeId } from '../../core/node-id.ts';
+import { misdirectedText } from '../../wire/phrases.ts';
+import { AUTH_HEADER, type HttpAuth } from '../http/auth.ts';
+import { differentNode } from '../http/client-errors.ts';
+import { decodeHeader, encodeHeader, TO_HEADER } from '../http/wire.ts';
+import type { LinkPeer } from './link.ts';
+import { MessageSigner } from './message-signer.ts';
 
 /**
  * The header that carries the sender's node id. Browsers cannot set WebSocket headers, so a web page cannot

@@ -1,14 +1,14 @@
 import type { Duplex } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 import type { RawData, WebSocket } from 'ws';
-import { RaftError } from '../../core/errors.js';
-import type { RaftRequest } from '../../core/messages.js';
-import type { Receive } from '../../runtime/transport.js';
-import { isShort, parseJsonIncrementally, tryParseJson } from '../../wire/parse-json.js';
-import { unreachable } from '../http/client-errors.js';
-import { type Frame, RpcChannel } from '../shared/rpc-channel.js';
-import type { MessageBudget } from './message-budget.js';
-import type { MessageSigner } from './message-signer.js';
+import { RaftError } from '../../core/errors.ts';
+import type { RaftRequest } from '../../core/messages.ts';
+import type { Receive } from '../../runtime/transport.ts';
+import { isShort, parseJsonIncrementally, tryParseJson } from '../../wire/parse-json.ts';
+import { unreachable } from '../http/client-errors.ts';
+import { type Frame, RpcChannel } from '../shared/rpc-channel.ts';
+import type { MessageBudget } from './message-budget.ts';
+import type { MessageSigner } from './message-signer.ts';
 
 /**
  * The send buffer limit, as a multiple of the message size limit. If the buffer grows beyond this limit, the

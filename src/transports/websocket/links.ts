@@ -1,7 +1,7 @@
-import type { RaftRequest } from '../../core/messages.js';
-import { isSameNodeId, nodeIdKey } from '../../core/node-id.js';
-import { aborted, stopped } from '../shared/rpc-channel.js';
-import type { Link } from './link.js';
+import type { RaftRequest } from '../../core/messages.ts';
+import { isSameNodeId, nodeIdKey } from '../../core/node-id.ts';
+import { aborted, stopped } from '../shared/rpc-channel.ts';
+import type { Link } from './link.ts';
 
 /** The initial reconnect backoff, in ms. */
 const MIN_BACKOFF_MS = 20;

@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import { constantTimeEqual } from '../http/auth.js';
+import { constantTimeEqual } from '../http/auth.ts';
 
 /** The length of a signature, in characters. */
 const SIGNATURE_LENGTH = 43;

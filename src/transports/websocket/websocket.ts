@@ -3,22 +3,22 @@
 import { randomBytes } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
-import { checkOption } from '../../core/errors.js';
-import { MAX_MS } from '../../core/timing.js';
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import type { Receive } from '../../runtime/transport.js';
-import { rejectUpgrade, type UpgradeHandler } from '../http/base-handler.js';
-import { BaseHttpTransport, type HttpParts } from '../http/base-transport.js';
-import { HttpHandler } from '../http/handler.js';
-import type { HttpSettings, HttpTransportOptions } from '../http/options.js';
-import { accept, dial } from './dial.js';
-import { Handshake, type PeerIdentity } from './handshake.js';
-import { FRAME_BYTES, Link } from './link.js';
-import { Links } from './links.js';
-import { MessageBudget } from './message-budget.js';
-import { warnIfWsIsOutdated } from './ws-limits.js';
+import { checkOption } from '../../core/errors.ts';
+import { MAX_MS } from '../../core/timing.ts';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import type { Receive } from '../../runtime/transport.ts';
+import { rejectUpgrade, type UpgradeHandler } from '../http/base-handler.ts';
+import { BaseHttpTransport, type HttpParts } from '../http/base-transport.ts';
+import { HttpHandler } from '../http/handler.ts';
+import type { HttpSettings, HttpTransportOptions } from '../http/options.ts';
+import { accept, dial } from './dial.ts';
+import { Handshake, type PeerIdentity } from './handshake.ts';
+import { FRAME_BYTES, Link } from './link.ts';
+import { Links } from './links.ts';
+import { MessageBudget } from './message-budget.ts';
+import { warnIfWsIsOutdated } from './ws-limits.ts';
 
-export type { HttpTlsOptions, HttpTransportOptions } from '../http/options.js';
+export type { HttpTlsOptions, HttpTransportOptions } from '../http/options.ts';
 
 /** The lower bound on the message limit, so that a `TOO_LARGE` reply always fits. */
 const MIN_LIMIT_BYTES = 128;
@@ -118,4 +118,4 @@ export class WebSocketTransport extends BaseHttpTransport {
     };
   }
 }
-export type { UpgradeHandler } from '../http/base-handler.js';
+export type { UpgradeHandler } from '../http/base-handler.ts';

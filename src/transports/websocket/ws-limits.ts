@@ -1,5 +1,5 @@
-import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { WebSocketServer } from '../../workarounds/esbuild/ws.js';
+import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { WebSocketServer } from '../../workarounds/esbuild/ws.ts';
 
 /**
  * The limit on WebSocket fragments per message. Each fragment takes memory, however small it is. Peers send a

@@ -1,3 +1,3 @@
-import { lendRequire } from './lend-require.js';
+import { lendRequire } from './lend-require.ts';
 
 export const removeRequire: () => void = lendRequire();

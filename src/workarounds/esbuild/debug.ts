@@ -1,4 +1,4 @@
-import { removeRequire } from './before-debug.js';
+import { removeRequire } from './before-debug.ts';
 
 // `debug` must load second. Rolldown would move a re-export of it to the top of the chunk.
 

@@ -1,4 +1,4 @@
-import { builtInModule, hasBuiltInModules } from '../built-in-modules.js';
+import { builtInModule, hasBuiltInModules } from '../built-in-modules.ts';
 
 /**
  * Installs a temporary global `require` for Node.js built-ins, and returns a function that removes it.

@@ -1,4 +1,4 @@
-import { removeRequire } from './before-ws.js';
+import { removeRequire } from './before-ws.ts';
 
 export { WebSocket, WebSocketServer } from 'ws';
 

@@ -3,7 +3,7 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep, setImmediate as yieldTurn } from 'node:timers/promises';
 import { fromEnv } from 'raftbeat/env';
 import { schedule } from 'raftbeat/schedule';
-import { endWithParent } from '../../support/parent.js';
+import { endWithParent } from '../../support/parent.ts';
 
 export interface Setup {
   readonly schedules: number;

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { type PresetName, RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
 import { HttpTransport } from 'raftbeat/http';
-import { serve } from '../../support/worker.js';
+import { serve } from '../../support/worker.ts';
 
 export interface ServiceOptions {
   readonly ip: string;

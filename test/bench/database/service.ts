@@ -8,7 +8,7 @@ import pg from 'pg';
 import { inMysql } from 'raftbeat/mysql';
 import { inPostgres, Replica } from 'raftbeat/replicas';
 import { controlSchedule, schedule } from 'raftbeat/schedule';
-import { endWithParent } from '../../support/parent.js';
+import { endWithParent } from '../../support/parent.ts';
 
 export interface Workload {
   readonly instances: number;

@@ -1,7 +1,7 @@
 /** A service that waits for a PostgreSQL session advisory lock, and leads while it holds the lock. */
 import pg from 'pg';
-import { Job } from './job.js';
-import { memberArguments, serveMember } from './member.js';
+import { Job } from './job.ts';
+import { memberArguments, serveMember } from './member.ts';
 
 const { directory, options } = memberArguments();
 const client = new pg.Client({ connectionString: options.url });

@@ -4,8 +4,8 @@
  */
 import { Agent, createServer, request } from 'node:http';
 import { connect, createServer as createTcpServer, type Socket } from 'node:net';
-import { readLines } from './bare-transport.js';
-import { memberArguments, serveMember } from './member.js';
+import { readLines } from './bare-transport.ts';
+import { memberArguments, serveMember } from './member.ts';
 
 const HEARTBEAT_MS = 100;
 

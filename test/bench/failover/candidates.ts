@@ -1,11 +1,11 @@
-import { findKubernetes, Kubernetes } from '../../support/servers/kubernetes.js';
-import { findMongo, ReplicaSet } from '../../support/servers/mongo.js';
-import { findMysql, type MysqlProduct, startMysql } from '../../support/servers/mysql.js';
-import { startPostgres } from '../../support/servers/postgres.js';
-import { REDIS, Server } from '../../support/servers/server.js';
-import type { Candidate } from './candidate.js';
-import { EtcdServers } from './etcd-servers.js';
-import { Processes, type ProcessesOptions, program, type Service } from './processes.js';
+import { findKubernetes, Kubernetes } from '../../support/servers/kubernetes.ts';
+import { findMongo, ReplicaSet } from '../../support/servers/mongo.ts';
+import { findMysql, type MysqlProduct, startMysql } from '../../support/servers/mysql.ts';
+import { startPostgres } from '../../support/servers/postgres.ts';
+import { REDIS, Server } from '../../support/servers/server.ts';
+import type { Candidate } from './candidate.ts';
+import { EtcdServers } from './etcd-servers.ts';
+import { Processes, type ProcessesOptions, program, type Service } from './processes.ts';
 
 /** The timings used by every compared system whose timings are configurable. */
 const SLOW = { heartbeatMs: 100, leaderTimeoutMs: 1_000 };

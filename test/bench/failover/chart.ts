@@ -1,8 +1,8 @@
 // Draws the manual's chart from the results of `failover`:
 // npx tsx test/bench/failover/chart.ts RESULTS.json... > src/docs/benchmarks.svg
 import { readFileSync } from 'node:fs';
-import { median } from '../statistics.js';
-import type { Trials } from './candidate.js';
+import { median } from '../statistics.ts';
+import type { Trials } from './candidate.ts';
 
 interface Panel {
   readonly title: string;

@@ -1,6 +1,6 @@
 /** A service that uses the `Election` API of the etcd3 client. */
 import { Etcd3 } from 'etcd3';
-import { memberArguments, serveMember } from './member.js';
+import { memberArguments, serveMember } from './member.ts';
 
 const { ip, directory, options } = memberArguments();
 const election = new Etcd3({ hosts: options.hosts }).election('bench', options.ttlSeconds);

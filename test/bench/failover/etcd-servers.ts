@@ -1,9 +1,9 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type EtcdUrls, etcdUrls, type Status, startEtcd, statusOf } from '../etcd.js';
-import type { Candidate, Failover } from './candidate.js';
-import { nowMs } from './watch.js';
+import { type EtcdUrls, etcdUrls, type Status, startEtcd, statusOf } from '../etcd.ts';
+import type { Candidate, Failover } from './candidate.ts';
+import { nowMs } from './watch.ts';
 
 const POLL_MS = 5;
 const CALM_MS = 300;

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RaftNode } from 'raftbeat';
-import { Later, nowMs } from './watch.js';
+import { Later, nowMs } from './watch.ts';
 
 /** Shorter than every candidate's heartbeat interval, which limits the wait after a crash. */
 const STEP_MS = 50;

@@ -1,6 +1,6 @@
 /** A liferaft node that communicates over axon, as in liferaft's own example. */
 import { createRequire } from 'node:module';
-import { memberArguments, serveMember } from './member.js';
+import { memberArguments, serveMember } from './member.ts';
 
 const require = createRequire(import.meta.url);
 

@@ -1,6 +1,6 @@
-import { serve } from '../../support/worker.js';
-import type { Job } from './job.js';
-import { type Belief, Beliefs, type Heard, Leaders, nowMs } from './watch.js';
+import { serve } from '../../support/worker.ts';
+import type { Job } from './job.ts';
+import { type Belief, Beliefs, type Heard, Leaders, nowMs } from './watch.ts';
 
 /** Adapts an election library to the benchmark. */
 export interface Program {

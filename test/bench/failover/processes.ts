@@ -1,11 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { freeAddresses } from '../../support/ports.js';
-import { Worker } from '../../support/worker.js';
-import type { Candidate, Failover, Pause } from './candidate.js';
-import { stepEndMs } from './job.js';
-import type { MemberCalls } from './member.js';
-import { inTurn } from './turns.js';
-import { type Belief, nowMs } from './watch.js';
+import { freeAddresses } from '../../support/ports.ts';
+import { Worker } from '../../support/worker.ts';
+import type { Candidate, Failover, Pause } from './candidate.ts';
+import { stepEndMs } from './job.ts';
+import type { MemberCalls } from './member.ts';
+import { inTurn } from './turns.ts';
+import { type Belief, nowMs } from './watch.ts';
 
 /** The minimum period of stable leadership before each trial. */
 const CALM_MS = 300;

@@ -4,9 +4,9 @@ import { RaftNode, type Transport } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
-import { BareTransport } from './bare-transport.js';
-import { Job } from './job.js';
-import { memberArguments, serveMember } from './member.js';
+import { BareTransport } from './bare-transport.ts';
+import { Job } from './job.ts';
+import { memberArguments, serveMember } from './member.ts';
 
 const POLL_MS = 5;
 

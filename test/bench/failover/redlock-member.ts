@@ -2,8 +2,8 @@
 import { createRequire } from 'node:module';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Redis } from 'ioredis';
-import { Job } from './job.js';
-import { memberArguments, serveMember } from './member.js';
+import { Job } from './job.ts';
+import { memberArguments, serveMember } from './member.ts';
 
 interface Lock {
   extend(ms: number): Promise<Lock>;

@@ -1,7 +1,7 @@
 /** A `Replica` with its lease on the server at `options.url`. */
 import { inKubernetes, inMongo, inPostgres, Replica, type SharedRecord } from 'raftbeat/replicas';
-import { Job } from './job.js';
-import { memberArguments, serveMember } from './member.js';
+import { Job } from './job.ts';
+import { memberArguments, serveMember } from './member.ts';
 
 const { ip, directory, options } = memberArguments();
 const record = await open(options.url);

@@ -1,7 +1,7 @@
 /** A service that uses safe-redis-leader. */
 import { createRequire } from 'node:module';
 import { Redis } from 'ioredis';
-import { memberArguments, serveMember } from './member.js';
+import { memberArguments, serveMember } from './member.ts';
 
 interface SafeLeader {
   on(event: 'elected' | 'demoted' | 'error', listener: () => void): void;

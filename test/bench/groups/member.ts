@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { FileGroupStore } from 'raftbeat/file';
 import { RaftHost } from 'raftbeat/host';
 import { HttpTransport } from 'raftbeat/http';
-import { serve } from '../../support/worker.js';
-import { nowMs } from '../failover/watch.js';
+import { serve } from '../../support/worker.ts';
+import { nowMs } from '../failover/watch.ts';
 
 const [ip = '', ips = '', directory = '', count = '0', hasJobs] = process.argv.slice(2);
 let messages = 0;

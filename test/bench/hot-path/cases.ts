@@ -1,9 +1,9 @@
 import type { Beat, BeatReply, Membership } from 'raftbeat';
-import type { Draft } from '../../../src/core/messages.js';
-import { resolveTiming } from '../../../src/core/timing.js';
-import { decodeBeatReply, decodeRequest } from '../../../src/wire/decode.js';
-import { acknowledgement, follower, leader, membersOf, READY_AT, snapshot, started } from './cores.js';
-import type { Case } from './rounds.js';
+import type { Draft } from '../../../src/core/messages.ts';
+import { resolveTiming } from '../../../src/core/timing.ts';
+import { decodeBeatReply, decodeRequest } from '../../../src/wire/decode.ts';
+import { acknowledgement, follower, leader, membersOf, READY_AT, snapshot, started } from './cores.ts';
+import type { Case } from './rounds.ts';
 
 /** The clock advance per call. */
 const STEP_MS = 0.125;

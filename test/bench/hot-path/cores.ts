@@ -1,5 +1,5 @@
 import { type BeatReply, Membership, type PeerSnapshot, RaftCore, RaftPeerSet, type Timing } from 'raftbeat';
-import { resolveTiming } from '../../../src/core/timing.js';
+import { resolveTiming } from '../../../src/core/timing.ts';
 
 export const TERM = 7;
 /** The core's time when measurement starts. It is fractional, like a real clock reading. */

@@ -1,5 +1,5 @@
 import type { Membership, RaftCore } from 'raftbeat';
-import { follower, leader } from './cores.js';
+import { follower, leader } from './cores.ts';
 
 const PAIRS = 10_000;
 

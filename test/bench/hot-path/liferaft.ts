@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
-import { membersOf, TERM } from './cores.js';
-import type { Case } from './rounds.js';
+import { membersOf, TERM } from './cores.ts';
+import type { Case } from './rounds.ts';
 
 /** The part of liferaft's API that this benchmark uses. The package ships no types. */
 interface LifeRaft {

@@ -1,4 +1,4 @@
-import { median } from '../statistics.js';
+import { median } from '../statistics.ts';
 
 /**
  * A microbenchmark. Each case has its own loop, so that JIT feedback from one case does not affect another.

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { freeAddresses } from '../../../src/cli/demo/addresses.js';
-import { Worker } from '../../support/worker.js';
-import { bytesBetween, socketsOf } from '../rest/sockets.js';
-import { cpuMs, residentBytes } from '../rest/usage.js';
-import type { PeersCalls } from './peers.js';
+import { freeAddresses } from '../../../src/cli/demo/addresses.ts';
+import { Worker } from '../../support/worker.ts';
+import { bytesBetween, socketsOf } from '../rest/sockets.ts';
+import { cpuMs, residentBytes } from '../rest/usage.ts';
+import type { PeersCalls } from './peers.ts';
 
 /** The cost of a cluster of real processes that are connected by http. */
 export interface Connected {

@@ -1,8 +1,8 @@
 import { RaftNode, type RaftReply, type RaftRequest } from 'raftbeat';
-import { InvariantChecker } from '../../../src/testing/sim/invariant-checker.js';
-import type { Arrival } from '../../../src/testing/sim/network.js';
-import { Simulation } from '../../../src/testing/sim/simulation.js';
-import { type Machine, type Process, SimState } from '../../../src/testing/sim/state.js';
+import { InvariantChecker } from '../../../src/testing/sim/invariant-checker.ts';
+import type { Arrival } from '../../../src/testing/sim/network.ts';
+import { Simulation } from '../../../src/testing/sim/simulation.ts';
+import { type Machine, type Process, SimState } from '../../../src/testing/sim/state.ts';
 
 export interface Cluster {
   readonly voters: number;

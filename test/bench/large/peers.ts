@@ -1,7 +1,7 @@
 /** Runs several nodes of a cluster in one process. */
 import { type Member, RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
-import { serve } from '../../support/worker.js';
+import { serve } from '../../support/worker.ts';
 
 const [ips = '', members = '[]', directory = ''] = process.argv.slice(2);
 let beats = 0;

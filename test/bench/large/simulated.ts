@@ -1,5 +1,5 @@
-import { yieldToEventLoop } from '../../../src/testing/sim/scheduler.js';
-import { type Cluster, CountedSimulation, ELECTION_TIMEOUT_MS } from './counted-simulation.js';
+import { yieldToEventLoop } from '../../../src/testing/sim/scheduler.ts';
+import { type Cluster, CountedSimulation, ELECTION_TIMEOUT_MS } from './counted-simulation.ts';
 
 /** The results of one seed. */
 export interface Trial {

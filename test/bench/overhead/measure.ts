@@ -1,8 +1,8 @@
 import { fileURLToPath } from 'node:url';
-import { freeAddresses } from '../../support/ports.js';
-import { Worker } from '../../support/worker.js';
-import { Client, CONNECTIONS } from './client.js';
-import type { ServiceCalls, Work } from './service.js';
+import { freeAddresses } from '../../support/ports.ts';
+import { Worker } from '../../support/worker.ts';
+import { Client, CONNECTIONS } from './client.ts';
+import type { ServiceCalls, Work } from './service.ts';
 
 export interface Variant {
   readonly about: string;

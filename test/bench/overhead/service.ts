@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import type { ScheduleTarget } from 'raftbeat/schedule';
-import { serve } from '../../support/worker.js';
-import { REQUEST } from './client.js';
-import { FreezableClock } from './clock.js';
-import { type Cluster, startNode, startReplica } from './electors.js';
+import { serve } from '../../support/worker.ts';
+import { REQUEST } from './client.ts';
+import { FreezableClock } from './clock.ts';
+import { type Cluster, startNode, startReplica } from './electors.ts';
 
 export type Work = 'none' | 'job' | 'schedules' | 'afterRun';
 

@@ -2,9 +2,9 @@
 import type { ChildProcess } from 'node:child_process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
-import { serve } from '../../support/worker.js';
-import { etcdUrls, startEtcd, statusOf } from '../etcd.js';
-import { type Load, load, type Order, VALUE_BYTES } from './load.js';
+import { serve } from '../../support/worker.ts';
+import { etcdUrls, startEtcd, statusOf } from '../etcd.ts';
+import { type Load, load, type Order, VALUE_BYTES } from './load.ts';
 
 const MEMBERS = 3;
 const POLL_MS = 50;

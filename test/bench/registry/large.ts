@@ -1,5 +1,5 @@
-import type { Peer } from './raftbeat.js';
-import { RaftbeatCluster, until } from './raftbeat.js';
+import type { Peer } from './raftbeat.ts';
+import { RaftbeatCluster, until } from './raftbeat.ts';
 
 /** How many writes the restarted follower missed. */
 const MISSED = 10;

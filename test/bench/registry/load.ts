@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { quantile } from '../statistics.js';
+import { quantile } from '../statistics.ts';
 
 /** The stored size of each value, including the two JSON quotes. */
 export const VALUE_BYTES = 100;

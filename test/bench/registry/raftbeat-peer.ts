@@ -7,9 +7,9 @@ import { RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
-import { serve } from '../../support/worker.js';
-import { type Load, load, type Order, VALUE_BYTES } from './load.js';
-import { watchedTransport } from './watched-transport.js';
+import { serve } from '../../support/worker.ts';
+import { type Load, load, type Order, VALUE_BYTES } from './load.ts';
+import { watchedTransport } from './watched-transport.ts';
 
 const RESOLUTION_MS = 1;
 /** The number of concurrent writers that fill the registry. */

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { freeAddresses } from '../../../src/cli/demo/addresses.js';
-import { Worker } from '../../support/worker.js';
-import type { Load, Order } from './load.js';
-import type { PeerCalls } from './raftbeat-peer.js';
+import { freeAddresses } from '../../../src/cli/demo/addresses.ts';
+import { Worker } from '../../support/worker.ts';
+import type { Load, Order } from './load.ts';
+import type { PeerCalls } from './raftbeat-peer.ts';
 
 const PEER = fileURLToPath(new URL('registry/raftbeat-peer.mjs', import.meta.url));
 const POLL_MS = 5;

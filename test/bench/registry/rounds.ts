@@ -1,12 +1,12 @@
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { Worker } from '../../support/worker.js';
-import { alternate } from '../alternate.js';
-import { describe, median, ratioOf, sum } from '../statistics.js';
-import type { EtcdCalls } from './etcd-side.js';
-import type { Load, Order } from './load.js';
-import { RaftbeatCluster } from './raftbeat.js';
+import { Worker } from '../../support/worker.ts';
+import { alternate } from '../alternate.ts';
+import { describe, median, ratioOf, sum } from '../statistics.ts';
+import type { EtcdCalls } from './etcd-side.ts';
+import type { Load, Order } from './load.ts';
+import { RaftbeatCluster } from './raftbeat.ts';
 
 const RAFTBEAT = ['leader', 'follower', 'leader, WebSocket', 'follower, WebSocket'] as const;
 const ALL_UP = [...RAFTBEAT, 'etcd'] as const;

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Side } from './sides.js';
-import { bytesBetween, connections, type Socket, socketsOf } from './sockets.js';
-import { cpuMs, residentBytes } from './usage.js';
+import type { Side } from './sides.ts';
+import { bytesBetween, connections, type Socket, socketsOf } from './sockets.ts';
+import { cpuMs, residentBytes } from './usage.ts';
 
 /** One cluster's resource usage in one measurement period. */
 export interface Round {

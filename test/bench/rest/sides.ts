@@ -1,6 +1,6 @@
-import { EtcdServers } from '../failover/etcd-servers.js';
-import { Processes, program } from '../failover/processes.js';
-import { goHeapBytes } from './go-heap.js';
+import { EtcdServers } from '../failover/etcd-servers.ts';
+import { Processes, program } from '../failover/processes.ts';
+import { goHeapBytes } from './go-heap.ts';
 
 /** A process's memory usage and, for the raftbeat leader, its heartbeat statistics. */
 export interface Held {

@@ -5,7 +5,7 @@ import pg from 'pg';
 import { fromEnv } from 'raftbeat/env';
 import { inPostgres } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
-import { endWithParent } from '../../support/parent.js';
+import { endWithParent } from '../../support/parent.ts';
 
 export interface Setup {
   readonly idleSchedules: number;

@@ -4,9 +4,9 @@ import { RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
 import { PubSubTransport } from 'raftbeat/pubsub';
 import { createClient } from 'redis';
-import { serve } from '../../support/worker.js';
-import { load, type Order, VALUE_BYTES } from '../registry/load.js';
-import { secretOptionsOf, type Variant } from './variants.js';
+import { serve } from '../../support/worker.ts';
+import { load, type Order, VALUE_BYTES } from '../registry/load.ts';
+import { secretOptionsOf, type Variant } from './variants.ts';
 
 /** Only `a` can lead. */
 const MEMBERS = [{ ip: 'a' }, { ip: 'b', priority: 0 }, { ip: 'c', priority: 0 }];

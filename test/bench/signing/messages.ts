@@ -1,6 +1,6 @@
 import type { PeerSnapshot, RaftRequest } from 'raftbeat';
-import { Topic } from '../../support/transports/topic.js';
-import { secretOptionsOf, type Variant } from './variants.js';
+import { Topic } from '../../support/transports/topic.ts';
+import { secretOptionsOf, type Variant } from './variants.ts';
 
 const HEARTBEATS = 1_000;
 const PEER: PeerSnapshot = {

@@ -8,7 +8,7 @@ import { inMysql } from 'raftbeat/mysql';
 import { inPostgres, Replica } from 'raftbeat/replicas';
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
-import { endWithParent } from '../../support/parent.js';
+import { endWithParent } from '../../support/parent.ts';
 
 const [url = '', stepMs, seconds, mode] = process.argv.slice(2);
 const ssl = { ca: readFileSync('test/support/fixtures/tls/ca.crt', 'utf8') };

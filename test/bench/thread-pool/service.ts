@@ -4,8 +4,8 @@ import { fromEnv } from 'raftbeat/env';
 import { startJobs } from 'raftbeat/jobs';
 import { inMongo, inPostgres, type NodeOrReplica, type SharedRecord } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
-import { keepThreadPoolBusy } from '../../support/busy-thread-pool.js';
-import { endWithParent } from '../../support/parent.js';
+import { keepThreadPoolBusy } from '../../support/busy-thread-pool.ts';
+import { endWithParent } from '../../support/parent.ts';
 
 const [url, name = ''] = process.argv.slice(2);
 const TICK = { name: 'tick', cron: '*/2 * * * * *' };

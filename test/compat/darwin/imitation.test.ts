@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { newOwner } from '../../../src/stores/lock-owner.js';
+import { newOwner } from '../../../src/stores/lock-owner.ts';
 
 test.runIf(process.env['IMITATED_PLATFORM'])('the stores see darwin, and nothing in /proc', async () => {
   expect(process.platform).toBe('darwin');

@@ -1,7 +1,7 @@
 // Runs the store tests on an imitation of macOS; see `imitate.cjs`. Arguments are passed on to Vitest.
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { reportSkip } from '../../support/skips.js';
+import { reportSkip } from '../../support/skips.ts';
 
 const preload = JSON.stringify(fileURLToPath(new URL('imitate.cjs', import.meta.url)));
 const vitest = [

@@ -6,10 +6,10 @@ import { Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { onTestFinished, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { expectWorkingDashboard, TOKEN } from '../../support/dashboard/mounted.js';
-import { listen } from '../../support/dashboard/proxy.js';
-import { runningClock } from '../../support/patient-clock.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { expectWorkingDashboard, TOKEN } from '../../support/dashboard/mounted.ts';
+import { listen } from '../../support/dashboard/proxy.ts';
+import { runningClock } from '../../support/patient-clock.ts';
 
 function inExpress(jobs: Dashboard): Promise<string> {
   const app = express();

@@ -1,12 +1,12 @@
 // Runs the recipes of development.md under the real tools.
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, test } from 'vitest';
-import { IS_BRIEF, versions } from '../../support/brief.js';
-import { until } from '../../support/runs.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
-import { jobsModule, plainProgram, programWithRecipes, splitProgram } from './development/programs.js';
-import { Session, type Tool } from './development/session.js';
-import { Project } from './project.js';
+import { IS_BRIEF, versions } from '../../support/brief.ts';
+import { until } from '../../support/runs.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
+import { jobsModule, plainProgram, programWithRecipes, splitProgram } from './development/programs.ts';
+import { Session, type Tool } from './development/session.ts';
+import { Project } from './project.ts';
 
 const PACKAGES = versions([
   'nodemon@2 tsx@3 ts-node-dev@1 node-dev@7 vite@7',

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { transformSync } from 'esbuild';
 import { expect, onTestFinished, test } from 'vitest';
-import { recipesOf } from '../../docs/documents.js';
-import { versions } from '../../support/brief.js';
-import { Project } from './project.js';
+import { recipesOf } from '../../docs/documents.ts';
+import { versions } from '../../support/brief.ts';
+import { Project } from './project.ts';
 
 /** Returns a CommonJS module that exports the README's transport. */
 function readmeTransport(): string {

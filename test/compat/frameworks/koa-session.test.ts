@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { freeAddress } from '../../support/ports.js';
-import { Project } from './project.js';
+import { readDocument } from '../../docs/documents.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { Project } from './project.ts';
 
 const PAGE = 'src/docs/dashboard.md';
 

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { freeAddresses } from '../../support/ports.js';
-import { until } from '../../support/runs.js';
-import { Project } from './project.js';
+import { freeAddresses } from '../../support/ports.ts';
+import { until } from '../../support/runs.ts';
+import { Project } from './project.ts';
 
 const project = new Project();
 afterAll(() => project.remove());

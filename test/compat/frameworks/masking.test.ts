@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Project } from './project.js';
+import { Project } from './project.ts';
 
 const project = new Project();
 beforeAll(async () => {

@@ -1,8 +1,8 @@
 // NestJS 10 destroys modules in the opposite order to later versions. A brief run skips its full suite, so
 // these tests need no generated project, compiler or database.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { Project } from './project.js';
+import { readDocument } from '../../docs/documents.ts';
+import { Project } from './project.ts';
 
 const PRELUDE = `
 import { once } from 'node:events';

@@ -1,5 +1,5 @@
 import { describe } from 'vitest';
-import { IS_BRIEF } from '../../support/brief.js';
-import { testNest } from './nestjs/suite.js';
+import { IS_BRIEF } from '../../support/brief.ts';
+import { testNest } from './nestjs/suite.ts';
 
 describe.skipIf(IS_BRIEF)('NestJS 10', () => testNest({ nest: 10, schedule: 4 }));

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { PRIMARY, stopWorker } from '../../support/cluster-worker.js';
-import { expectWorkingDashboard, TOKEN } from '../../support/dashboard/mounted.js';
-import { Project, splitBy } from './project.js';
+import { PRIMARY, stopWorker } from '../../support/cluster-worker.ts';
+import { expectWorkingDashboard, TOKEN } from '../../support/dashboard/mounted.ts';
+import { Project, splitBy } from './project.ts';
 
 const project = new Project();
 afterAll(() => project.remove());

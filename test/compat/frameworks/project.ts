@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
-import { NPM_ENV } from '../../support/extra-certificates.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Run, until } from '../../support/runs.js';
-import { tarball } from '../../support/tarball.js';
+import { NPM_ENV } from '../../support/extra-certificates.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Run, until } from '../../support/runs.ts';
+import { tarball } from '../../support/tarball.ts';
 
 /**
  * The environment of child processes. It turns off telemetry and update checks, and unsets the variables that

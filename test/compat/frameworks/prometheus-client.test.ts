@@ -1,8 +1,8 @@
 // Tests the successor of prom-client.
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { ROOT, readDocument } from '../../docs/documents.js';
-import { Project } from './project.js';
+import { ROOT, readDocument } from '../../docs/documents.ts';
+import { Project } from './project.ts';
 
 const programFor = (client: string): string => `
   import { register } from '${client}';

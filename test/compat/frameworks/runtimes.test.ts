@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { Project, splitBy } from './project.js';
+import { readDocument } from '../../docs/documents.ts';
+import { Project, splitBy } from './project.ts';
 
 const project = new Project();
 afterAll(() => project.remove());

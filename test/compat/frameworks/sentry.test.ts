@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { fragmentOf, recipesOf } from '../../docs/documents.js';
-import { Project } from './project.js';
+import { fragmentOf, recipesOf } from '../../docs/documents.ts';
+import { Project } from './project.ts';
 
 const project = new Project();
 beforeAll(async () => {

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import type { PeerSnapshot } from 'raftbeat';
-import { freeAddresses } from '../../support/ports.js';
-import { until } from '../../support/runs.js';
+import { freeAddresses } from '../../support/ports.ts';
+import { until } from '../../support/runs.ts';
 
 export type Kind = 'original' | 'raftbeat';
 export const META = 'com.alibaba.nacos.naming.domains.meta.public##';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { type Kind, META, MixedCluster } from './cluster.js';
-import { Publishers } from './publishers.js';
+import { type Kind, META, MixedCluster } from './cluster.ts';
+import { Publishers } from './publishers.ts';
 
 /**
  * Each publish adds 100 to the term. The test allows the nodes' terms to differ by less than this step,

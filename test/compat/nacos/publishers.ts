@@ -1,5 +1,5 @@
-import { until } from '../../support/runs.js';
-import { META, type MixedCluster } from './cluster.js';
+import { until } from '../../support/runs.ts';
+import { META, type MixedCluster } from './cluster.ts';
 
 const PUBLISHERS = 10;
 

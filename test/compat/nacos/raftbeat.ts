@@ -3,7 +3,7 @@
  */
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { endWithParent } from '../../support/parent.js';
+import { endWithParent } from '../../support/parent.ts';
 
 const [ip = '', members = '', folder = '', dist = ''] = process.argv.slice(2);
 const load = (name: string, built: string) =>

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { type Kind, META, MixedCluster } from './cluster.js';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { type Kind, META, MixedCluster } from './cluster.ts';
 
 const name = 'shop@@billing';
 const SERVICE = `public##${name}`;

@@ -4,10 +4,10 @@ import { createRequire } from 'node:module';
 import type { CommandStartedEvent, MongoClient } from 'mongodb';
 import { inMongo, type MongoCollection } from 'raftbeat/replicas';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { findMongo, startMongod } from '../../support/servers/mongo.js';
-import type { Server } from '../../support/servers/server.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { findMongo, startMongod } from '../../support/servers/mongo.ts';
+import type { Server } from '../../support/servers/server.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 /** Mongoose is not a development dependency, so its own types are not available. */
 interface Connection {

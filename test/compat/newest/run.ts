@@ -3,7 +3,7 @@ import { execSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { ROOT } from '../../docs/documents.js';
+import { ROOT } from '../../docs/documents.ts';
 
 /** The packages that users pass to raftbeat or run beside it, other than its peer dependencies. */
 const CLIENTS: readonly string[] = [

@@ -5,8 +5,8 @@ import { basename, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
-import { linksOf, readDocument } from '../../docs/documents.js';
-import { pack } from '../../support/tarball.js';
+import { linksOf, readDocument } from '../../docs/documents.ts';
+import { pack } from '../../support/tarball.ts';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const { exports, bin } = JSON.parse(readFileSync(`${root}package.json`, 'utf8'));

@@ -1,9 +1,9 @@
-import type { Scenario, Step } from './format.js';
-import { type Expectation, expect } from './original.js';
-import { looksSame, type Outcome, recordedOutcome, same, show } from './outcome.js';
-import { replay } from './replay.js';
-import { ALL_RULES, type Rule } from './rules.js';
-import { filePending, firstWorld, loadState, type World } from './world.js';
+import type { Scenario, Step } from './format.ts';
+import { type Expectation, expect } from './original.ts';
+import { looksSame, type Outcome, recordedOutcome, same, show } from './outcome.ts';
+import { replay } from './replay.ts';
+import { ALL_RULES, type Rule } from './rules.ts';
+import { filePending, firstWorld, loadState, type World } from './world.ts';
 
 export type Verdict =
   | { readonly kind: 'identical'; readonly saves: boolean }

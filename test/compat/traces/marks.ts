@@ -1,5 +1,5 @@
 import type { NacosDatum, NacosValue } from 'raftbeat';
-import { briefKey, isInstanceListKey } from '../../../src/core/nacos/keys.js';
+import { briefKey, isInstanceListKey } from '../../../src/core/nacos/keys.ts';
 
 /** A datum normalized for comparison. */
 export interface Marked {

@@ -4,12 +4,12 @@ import {
   isInstanceListKey,
   isPersistentKey,
   isServiceMetaKey,
-} from '../../../src/core/nacos/keys.js';
-import type { DatumOperation, ProxyReply, Step } from './format.js';
-import { byKey, type Marked, marked, markOf, named } from './marks.js';
-import { ANY_TEXT, clean, type Sent } from './outcome.js';
-import type { Rule } from './rules.js';
-import type { World, WorldPeer } from './world.js';
+} from '../../../src/core/nacos/keys.ts';
+import type { DatumOperation, ProxyReply, Step } from './format.ts';
+import { byKey, type Marked, marked, markOf, named } from './marks.ts';
+import { ANY_TEXT, clean, type Sent } from './outcome.ts';
+import type { Rule } from './rules.ts';
+import type { World, WorldPeer } from './world.ts';
 
 const TERM_STEP = 100;
 const BATCH_KEYS = 50;

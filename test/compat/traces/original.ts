@@ -1,7 +1,7 @@
 import type { PeerSnapshot } from 'raftbeat';
-import type { RecordedBeat, Step } from './format.js';
-import { byKey, type Marked, marked } from './marks.js';
-import { OriginalDatums, Thrown } from './original-datums.js';
+import type { RecordedBeat, Step } from './format.ts';
+import { byKey, type Marked, marked } from './marks.ts';
+import { OriginalDatums, Thrown } from './original-datums.ts';
 import {
   ANY_TEXT,
   byIp,
@@ -13,8 +13,8 @@ import {
   type Sent,
   saveText,
   sorted,
-} from './outcome.js';
-import type { Rule } from './rules.js';
+} from './outcome.ts';
+import type { Rule } from './rules.ts';
 import {
   type BeatParties,
   isBeingAsked,
@@ -22,7 +22,7 @@ import {
   type Pending,
   type World,
   type WorldPeer,
-} from './world.js';
+} from './world.ts';
 
 const TICK_MS = 500;
 const HEARTBEAT_MS = 5_000;

@@ -1,6 +1,6 @@
 import type { PeerSnapshot } from 'raftbeat';
-import type { RecordedRequest, RecordedState, Scenario, Step } from './format.js';
-import { byKey, type Marked, marked } from './marks.js';
+import type { RecordedRequest, RecordedState, Scenario, Step } from './format.ts';
+import { byKey, type Marked, marked } from './marks.ts';
 
 /** A wildcard for error messages that come from a runtime or parser. */
 export const ANY_TEXT = '*';

@@ -1,12 +1,12 @@
 import type { PeerSnapshot } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import type { RecordedState, Step } from './format.js';
-import { expect as expectation } from './original.js';
-import { same, show } from './outcome.js';
-import { replay } from './replay.js';
-import { ALL_RULES } from './rules.js';
-import { loadState, type World } from './world.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import type { RecordedState, Step } from './format.ts';
+import { expect as expectation } from './original.ts';
+import { same, show } from './outcome.ts';
+import { replay } from './replay.ts';
+import { ALL_RULES } from './rules.ts';
+import { loadState, type World } from './world.ts';
 
 const STEPS = 3_000;
 const LOCAL = '10.0.0.1:8848';

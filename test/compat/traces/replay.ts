@@ -13,12 +13,12 @@ import {
   RaftPeerSet,
   type RaftRequest,
 } from 'raftbeat';
-import { Lease } from '../../../src/core/lease.js';
-import { isInstanceListKey } from '../../../src/core/nacos/keys.js';
-import { decodePeerReply } from '../../../src/wire/decode.js';
-import { decodeNacosDatumsReply } from '../../../src/wire/nacos.js';
-import type { ProxyReply, Step } from './format.js';
-import { byKey, type Marked, marked, markOf, named } from './marks.js';
+import { Lease } from '../../../src/core/lease.ts';
+import { isInstanceListKey } from '../../../src/core/nacos/keys.ts';
+import { decodePeerReply } from '../../../src/wire/decode.ts';
+import { decodeNacosDatumsReply } from '../../../src/wire/nacos.ts';
+import type { ProxyReply, Step } from './format.ts';
+import { byKey, type Marked, marked, markOf, named } from './marks.ts';
 import {
   byIp,
   clean,
@@ -30,8 +30,8 @@ import {
   type Sent,
   saveText,
   sorted,
-} from './outcome.js';
-import { isBeingAsked, isNewest, type Pending, type World } from './world.js';
+} from './outcome.ts';
+import { isBeingAsked, isNewest, type Pending, type World } from './world.ts';
 
 const TICK_MS = 500;
 /**

@@ -1,8 +1,8 @@
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { check, type Report } from './check.js';
-import { readScenarios } from './format.js';
-import { RULES, type Rule } from './rules.js';
+import { check, type Report } from './check.ts';
+import { readScenarios } from './format.ts';
+import { RULES, type Rule } from './rules.ts';
 
 /** How many of the steps with an undocumented difference from Nacos are printed. */
 const SHOWN = 10;

@@ -6,12 +6,12 @@ import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { NacosDatums, RaftCore } from 'raftbeat';
 import { afterAll, describe, expect, test } from 'vitest';
-import { needsRecordings, recordingsOf } from '../../support/fixtures/recordings.js';
-import { type Plant, planted, wrong } from '../../verification/seeded-bugs/wrong.js';
-import { check, type Model } from './check.js';
-import { readScenarios, type Scenario, type Step } from './format.js';
-import { expect as expectation } from './original.js';
-import { ALL_RULES, type Rule } from './rules.js';
+import { needsRecordings, recordingsOf } from '../../support/fixtures/recordings.ts';
+import { type Plant, planted, wrong } from '../../verification/seeded-bugs/wrong.ts';
+import { check, type Model } from './check.ts';
+import { readScenarios, type Scenario, type Step } from './format.ts';
+import { expect as expectation } from './original.ts';
+import { ALL_RULES, type Rule } from './rules.ts';
 
 const data = (version: string, about = 'election'): string =>
   fileURLToPath(new URL(`data/${about}-${version}.jsonl.gz`, import.meta.url));

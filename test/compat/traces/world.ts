@@ -1,6 +1,6 @@
 import type { PeerSnapshot } from 'raftbeat';
-import type { RecordedState, Scenario, Step } from './format.js';
-import { clean, stateBefore, type What, whatOf } from './outcome.js';
+import type { RecordedState, Scenario, Step } from './format.ts';
+import { clean, stateBefore, type What, whatOf } from './outcome.ts';
 
 export type WorldPeer = { -readonly [Name in keyof PeerSnapshot]: PeerSnapshot[Name] };
 

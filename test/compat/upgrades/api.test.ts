@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { describeDeclarations } from './declarations.js';
+import { describeDeclarations } from './declarations.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 

@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, type ExpectStatic, test } from 'vitest';
-import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Previous } from '../../support/previous-release.js';
-import { Run, until } from '../../support/runs.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { Run, until } from '../../support/runs.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const previous = new Previous();
 afterAll(() => previous[Symbol.dispose]());

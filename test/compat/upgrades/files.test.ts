@@ -7,10 +7,10 @@ import * as file from 'raftbeat/file';
 import * as lmdb from 'raftbeat/lmdb';
 import * as nacos from 'raftbeat/nacos';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { DataChanges } from '../../../src/core/registry/datum.js';
-import { encodeLine, LineReader } from '../../../src/stores/file/lines.js';
-import { Previous } from '../../support/previous-release.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import type { DataChanges } from '../../../src/core/registry/datum.ts';
+import { encodeLine, LineReader } from '../../../src/stores/file/lines.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const previous = new Previous();
 afterAll(() => previous[Symbol.dispose]());

@@ -1,8 +1,8 @@
 // A deploy can create a cluster whose nodes do not all run the same version.
 import { afterAll, describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { Previous } from '../../support/previous-release.js';
-import { CURRENT, type Version, VirtualCluster, versionOf } from './virtual-cluster.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { CURRENT, type Version, VirtualCluster, versionOf } from './virtual-cluster.ts';
 
 const previous = new Previous();
 afterAll(() => previous[Symbol.dispose]());

@@ -3,11 +3,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { useRegistry } from '../../stress/chaos/clients.js';
-import { logLeadership } from '../../stress/chaos/leadership-log.js';
-import { withMessageLog } from '../../stress/chaos/message-log.js';
-import { Journal } from '../../stress/chaos/records.js';
-import { serve } from '../../support/worker.js';
+import { useRegistry } from '../../stress/chaos/clients.ts';
+import { logLeadership } from '../../stress/chaos/leadership-log.ts';
+import { withMessageLog } from '../../stress/chaos/message-log.ts';
+import { Journal } from '../../stress/chaos/records.ts';
+import { serve } from '../../support/worker.ts';
 
 /** `dist` is the build directory of the version to run. */
 const [dist = '', directory = '', ip = '', ...members] = process.argv.slice(2);

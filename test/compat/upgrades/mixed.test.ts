@@ -2,12 +2,12 @@ import { RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { formatReport, type SimOptions, simulate } from 'raftbeat/testing';
 import { afterAll, describe, expect, test } from 'vitest';
-import { seedCount } from '../../support/brief.js';
-import { Previous } from '../../support/previous-release.js';
-import { SMALL_MEMBERSHIP } from '../../verification/model/membership/bounds.js';
-import { exploreMembership } from '../../verification/model/membership/space.js';
-import { inTurn } from './in-turn.js';
-import { nextVersion, type Rejections } from './next.js';
+import { seedCount } from '../../support/brief.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { SMALL_MEMBERSHIP } from '../../verification/model/membership/bounds.ts';
+import { exploreMembership } from '../../verification/model/membership/space.ts';
+import { inTurn } from './in-turn.ts';
+import { nextVersion, type Rejections } from './next.ts';
 
 const previous = new Previous();
 const old = await previous.import<typeof import('raftbeat')>('.');

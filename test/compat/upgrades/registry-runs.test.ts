@@ -2,10 +2,10 @@
 import * as main from 'raftbeat';
 import * as schedules from 'raftbeat/schedule';
 import { expect, test } from 'vitest';
-import { A, B, C, TIMING } from '../../support/constants.js';
-import { Previous } from '../../support/previous-release.js';
-import { Network, TestTransport } from '../../support/virtual/network.js';
-import { World } from '../../support/virtual/time.js';
+import { A, B, C, TIMING } from '../../support/constants.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { Network, TestTransport } from '../../support/virtual/network.ts';
+import { World } from '../../support/virtual/time.ts';
 
 test.each([
   { holder: 'current', others: 'current', ends: ['finished'] },

@@ -1,8 +1,8 @@
 // Only the message shows that a leader rejected a request as a replay.
 import { afterAll, describe, expect, test } from 'vitest';
-import { Previous } from '../../support/previous-release.js';
-import { rejection } from '../../support/transports/http.js';
-import { replayingPair, restartLater } from '../../support/transports/replaying-proxy.js';
+import { Previous } from '../../support/previous-release.ts';
+import { rejection } from '../../support/transports/http.ts';
+import { replayingPair, restartLater } from '../../support/transports/replaying-proxy.ts';
 
 describe('while the previous release leads', async () => {
   const previous = new Previous();

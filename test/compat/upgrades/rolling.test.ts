@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { check } from '../../stress/chaos/check.js';
-import { readLines } from '../../stress/chaos/records.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Previous } from '../../support/previous-release.js';
-import { Run, until } from '../../support/runs.js';
-import { Worker } from '../../support/worker.js';
-import type { MemberCalls } from './member.js';
+import { check } from '../../stress/chaos/check.ts';
+import { readLines } from '../../stress/chaos/records.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { Run, until } from '../../support/runs.ts';
+import { Worker } from '../../support/worker.ts';
+import type { MemberCalls } from './member.ts';
 
 const EMPTY_REPORT = { rounds: [], accepted: [], rejected: 0, failedFaults: [], unexpectedEvents: [] };
 

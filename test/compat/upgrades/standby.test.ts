@@ -1,9 +1,9 @@
 import * as current from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { L } from '../../support/constants.js';
-import { Previous } from '../../support/previous-release.js';
-import { World } from '../../support/virtual/time.js';
+import { L } from '../../support/constants.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { World } from '../../support/virtual/time.ts';
 
 test('a standby hands over to the previous release, and takes over only once it may', async () => {
   using previous = new Previous();

@@ -1,9 +1,9 @@
 // Clusters start on the stores of earlier releases, with their member lists, store ids and founder ids.
 import type { Member, RaftNodeOptions } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { fixturesOf, readFixture } from '../../support/stored-fixtures.js';
-import { CURRENT, VirtualCluster } from './virtual-cluster.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { fixturesOf, readFixture } from '../../support/stored-fixtures.ts';
+import { CURRENT, VirtualCluster } from './virtual-cluster.ts';
 
 interface Stored {
   readonly members: readonly Required<Member>[];

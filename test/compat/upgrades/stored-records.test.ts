@@ -4,8 +4,8 @@ import { Replica } from 'raftbeat/replicas';
 import { type ScheduleOptions, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { fixturesOf, readFixture } from '../../support/stored-fixtures.js';
-import { World } from '../../support/virtual/time.js';
+import { fixturesOf, readFixture } from '../../support/stored-fixtures.ts';
+import { World } from '../../support/virtual/time.ts';
 
 function recordWith(value: string): MemoryRecord {
   return Object.assign(new MemoryRecord(), { value });

@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import type * as file from 'raftbeat/file';
 import type * as lmdb from 'raftbeat/lmdb';
 import { afterAll, expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { A } from '../../support/constants.js';
-import { Previous } from '../../support/previous-release.js';
-import { copyFixture, readFixture } from '../../support/stored-fixtures.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { A } from '../../support/constants.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { copyFixture, readFixture } from '../../support/stored-fixtures.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const previous = new Previous();
 afterAll(() => previous[Symbol.dispose]());

@@ -1,9 +1,9 @@
 // The stores of these clusters were left without a leader by faults that have since been fixed.
 import { type RaftNode, recoverCluster } from 'raftbeat';
 import { assert, describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { readFixture } from '../../support/stored-fixtures.js';
-import { CURRENT, VirtualCluster } from './virtual-cluster.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { readFixture } from '../../support/stored-fixtures.ts';
+import { CURRENT, VirtualCluster } from './virtual-cluster.ts';
 
 const members = [A, B, C];
 const ADVICE = /`raftbeat recover (\S+) PATH`/g;

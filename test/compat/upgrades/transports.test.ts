@@ -8,10 +8,10 @@ import { HttpTransport } from 'raftbeat/http';
 import { transportContract } from 'raftbeat/testing';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { afterAll, describe, test } from 'vitest';
-import { expectToPass } from '../../support/expect-to-pass.js';
-import { Previous } from '../../support/previous-release.js';
-import { channels, hub, overMedium, overTcp } from '../../support/transports/harnesses.js';
-import { inTurn } from './in-turn.js';
+import { expectToPass } from '../../support/expect-to-pass.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { channels, hub, overMedium, overTcp } from '../../support/transports/harnesses.ts';
+import { inTurn } from './in-turn.ts';
 
 const secret = 'sixteen characters at least';
 

@@ -4,13 +4,13 @@ import type * as main from 'raftbeat';
 import { RaftNode, type RaftNodeOptions, type RaftStore } from 'raftbeat';
 import * as file from 'raftbeat/file';
 import * as host from 'raftbeat/host';
-import { cleanups } from '../../support/cleanups.js';
-import { L } from '../../support/constants.js';
-import type { Previous } from '../../support/previous-release.js';
-import { copyFixture } from '../../support/stored-fixtures.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { Network, TestTransport } from '../../support/virtual/network.js';
-import { World } from '../../support/virtual/time.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { L } from '../../support/constants.ts';
+import type { Previous } from '../../support/previous-release.ts';
+import { copyFixture } from '../../support/stored-fixtures.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { Network, TestTransport } from '../../support/virtual/network.ts';
+import { World } from '../../support/virtual/time.ts';
 
 /** The classes of one version. */
 export type Version = Pick<typeof main, 'RaftNode'> &

@@ -1,9 +1,9 @@
 // The checks for lost fields and duplicate ids rely on what the previous release sends.
 import type { Elector, RaftNode } from 'raftbeat';
 import { afterAll, describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { Previous } from '../../support/previous-release.js';
-import { CURRENT, type Version, VirtualCluster, versionOf } from './virtual-cluster.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { CURRENT, type Version, VirtualCluster, versionOf } from './virtual-cluster.ts';
 
 const members = [A, B, C];
 

@@ -1,8 +1,8 @@
 import { copyFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Project } from '../frameworks/project.js';
-import { Wine, windowsNode } from './wine.js';
+import { Project } from '../frameworks/project.ts';
+import { Wine, windowsNode } from './wine.ts';
 
 const node = (await windowsNode()) ?? '';
 /** `set NODE_ENV=development && node service.mjs` leaves this space in the value. */

@@ -3,9 +3,9 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { condaPrograms } from '../../support/conda.js';
-import { isInstalled } from '../../support/debian.js';
-import { until } from '../../support/runs.js';
+import { condaPrograms } from '../../support/conda.ts';
+import { isInstalled } from '../../support/debian.ts';
+import { until } from '../../support/runs.ts';
 
 export interface WindowsProcess {
   /** Resolves with the exit code. */

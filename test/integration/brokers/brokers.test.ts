@@ -1,15 +1,15 @@
 import { type RaftError, RaftNode } from 'raftbeat';
 import { transportContract } from 'raftbeat/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
-import type { Receive } from '../../../src/runtime/transport.js';
-import { blockEventLoop } from '../../support/block.js';
-import { testContract } from '../../support/contract-tests.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { MEDIUMS, type Medium } from '../../support/servers/brokers.js';
-import { Server } from '../../support/servers/server.js';
-import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
-import { proxyTo } from '../../support/transports/proxy.js';
+import type { Receive } from '../../../src/runtime/transport.ts';
+import { blockEventLoop } from '../../support/block.ts';
+import { testContract } from '../../support/contract-tests.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { MEDIUMS, type Medium } from '../../support/servers/brokers.ts';
+import { Server } from '../../support/servers/server.ts';
+import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.ts';
+import { proxyTo } from '../../support/transports/proxy.ts';
 
 let clusters = 0;
 

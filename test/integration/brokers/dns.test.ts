@@ -3,8 +3,8 @@ import { userInfo } from 'node:os';
 import { byAddress, bySrv } from 'raftbeat/discovery';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { isInstalled } from '../../support/debian.js';
-import { type Program, Server } from '../../support/servers/server.js';
+import { isInstalled } from '../../support/debian.ts';
+import { type Program, Server } from '../../support/servers/server.ts';
 
 const ZONE = 'billing.default.svc.cluster.local';
 

@@ -7,14 +7,14 @@ import { type RaftError, RaftNode } from 'raftbeat';
 import { NatsTransport } from 'raftbeat/nats';
 import { RedisTransport } from 'raftbeat/redis';
 import { describe, expect, test, vi } from 'vitest';
-import { blockEventLoop } from '../../support/block.js';
-import { isInstalled } from '../../support/debian.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddress } from '../../support/ports.js';
-import { NATS, type Program, REDIS, Server } from '../../support/servers/server.js';
-import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
-import { proxyTo } from '../../support/transports/proxy.js';
+import { blockEventLoop } from '../../support/block.ts';
+import { isInstalled } from '../../support/debian.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { NATS, type Program, REDIS, Server } from '../../support/servers/server.ts';
+import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.ts';
+import { proxyTo } from '../../support/transports/proxy.ts';
 
 /** Starts a server that is stopped after the test. */
 async function serverOf({ name, args }: Program, ...more: readonly string[]): Promise<Server> {

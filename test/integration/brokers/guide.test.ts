@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { Redis } from 'ioredis';
 import { afterAll, describe, type TestContext, test } from 'vitest';
-import { ROOT, recipesOf } from '../../docs/documents.js';
-import { cleanups } from '../../support/cleanups.js';
-import { Run, until } from '../../support/runs.js';
-import { MEDIUMS } from '../../support/servers/brokers.js';
-import { NATS, type Program, REDIS, Server } from '../../support/servers/server.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { droppingProxy } from './pubsub/dropping-proxy.js';
-import { installPackages } from './pubsub/fleet.js';
+import { ROOT, recipesOf } from '../../docs/documents.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { Run, until } from '../../support/runs.ts';
+import { MEDIUMS } from '../../support/servers/brokers.ts';
+import { NATS, type Program, REDIS, Server } from '../../support/servers/server.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { droppingProxy } from './pubsub/dropping-proxy.ts';
+import { installPackages } from './pubsub/fleet.ts';
 import {
   allSay,
   type Example,
@@ -22,7 +22,7 @@ import {
   lastTermOf,
   leaderAfter,
   startCluster,
-} from './pubsub/suite.js';
+} from './pubsub/suite.ts';
 
 /** The programs' client timeouts are meant for the default election timeout, so the timed tests use it. */
 const DEFAULT_TIMING = { RAFTBEAT_TIMEOUT_MS: undefined };

@@ -1,7 +1,7 @@
 // Tests the class that starts every broker and database of the test kit.
 import { expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { type Program, Server } from '../../support/servers/server.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { type Program, Server } from '../../support/servers/server.ts';
 
 const LISTEN = "net.createServer().listen(process.argv[1], '127.0.0.1')";
 const FAIL = "console.log('starting'); console.error('bad settings'); process.exit(3)";

@@ -5,14 +5,14 @@ import { writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Page } from 'playwright-core';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { act, LiveDashboard, texts, until, visit } from '../../support/dashboard/live-page.js';
-import { listen } from '../../support/dashboard/proxy.js';
-import { isInstalled } from '../../support/debian.js';
-import { fail } from '../../support/schedules/schedule-cluster.js';
-import { elected, type Service } from '../../support/schedules/service.js';
-import { closeBrowser } from '../../support/servers/chromium.js';
-import { Server } from '../../support/servers/server.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { act, LiveDashboard, texts, until, visit } from '../../support/dashboard/live-page.ts';
+import { listen } from '../../support/dashboard/proxy.ts';
+import { isInstalled } from '../../support/debian.ts';
+import { fail } from '../../support/schedules/schedule-cluster.ts';
+import { elected, type Service } from '../../support/schedules/service.ts';
+import { closeBrowser } from '../../support/servers/chromium.ts';
+import { Server } from '../../support/servers/server.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 afterAll(closeBrowser);
 

@@ -2,10 +2,10 @@
 import type { Page } from 'playwright-core';
 import type { JobsReport } from 'raftbeat/dashboard';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { pageRequestOf, respond } from '../../../src/observe/dashboard/respond.js';
-import type { SchedulesReply, SchedulesRequest } from '../../../src/wire/schedules.js';
-import { TOKEN } from '../../support/dashboard/mounted.js';
-import { listen } from '../../support/dashboard/proxy.js';
+import { pageRequestOf, respond } from '../../../src/observe/dashboard/respond.ts';
+import type { SchedulesReply, SchedulesRequest } from '../../../src/wire/schedules.ts';
+import { TOKEN } from '../../support/dashboard/mounted.ts';
+import { listen } from '../../support/dashboard/proxy.ts';
 import {
   attemptOf,
   DAY,
@@ -13,9 +13,9 @@ import {
   NIGHT,
   reportOf,
   scheduleOf,
-} from '../../support/dashboard/reports.js';
-import { closeBrowser, openPage } from '../../support/servers/chromium.js';
-import { LEADER } from '../../support/virtual/watched.js';
+} from '../../support/dashboard/reports.ts';
+import { closeBrowser, openPage } from '../../support/servers/chromium.ts';
+import { LEADER } from '../../support/virtual/watched.ts';
 
 afterAll(closeBrowser);
 

@@ -4,12 +4,12 @@ import type { RequestListener } from 'node:http';
 import type { Page } from 'playwright-core';
 import { dashboard } from 'raftbeat/dashboard';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
-import { LiveDashboard, texts, until } from '../../support/dashboard/live-page.js';
-import { listen } from '../../support/dashboard/proxy.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { fail } from '../../support/schedules/schedule-cluster.js';
-import { elected, type Instance } from '../../support/schedules/service.js';
-import { closeBrowser, openPage } from '../../support/servers/chromium.js';
+import { LiveDashboard, texts, until } from '../../support/dashboard/live-page.ts';
+import { listen } from '../../support/dashboard/proxy.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { fail } from '../../support/schedules/schedule-cluster.ts';
+import { elected, type Instance } from '../../support/schedules/service.ts';
+import { closeBrowser, openPage } from '../../support/servers/chromium.ts';
 
 afterAll(closeBrowser);
 

@@ -6,13 +6,13 @@ import { dashboard } from 'raftbeat/dashboard';
 import { HttpTransport } from 'raftbeat/http';
 import { cancelRun, schedule } from 'raftbeat/schedule';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
-import { act, LiveDashboard, texts, until, visit } from '../../support/dashboard/live-page.js';
-import { listen } from '../../support/dashboard/proxy.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddress } from '../../support/ports.js';
-import { fail, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { elected, KINDS, type Kind, type Service } from '../../support/schedules/service.js';
-import { closeBrowser } from '../../support/servers/chromium.js';
+import { act, LiveDashboard, texts, until, visit } from '../../support/dashboard/live-page.ts';
+import { listen } from '../../support/dashboard/proxy.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { fail, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { elected, KINDS, type Kind, type Service } from '../../support/schedules/service.ts';
+import { closeBrowser } from '../../support/servers/chromium.ts';
 
 afterAll(closeBrowser);
 

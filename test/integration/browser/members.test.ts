@@ -1,11 +1,11 @@
 // What the page says about the members and the leader while they fail.
 import type { Page } from 'playwright-core';
 import { afterAll, describe, expect, test } from 'vitest';
-import { LiveDashboard, texts, until, visit } from '../../support/dashboard/live-page.js';
-import { listen } from '../../support/dashboard/proxy.js';
-import { elected, type Instance, type Service } from '../../support/schedules/service.js';
-import { closeBrowser } from '../../support/servers/chromium.js';
-import { LOSE } from '../../support/virtual/network.js';
+import { LiveDashboard, texts, until, visit } from '../../support/dashboard/live-page.ts';
+import { listen } from '../../support/dashboard/proxy.ts';
+import { elected, type Instance, type Service } from '../../support/schedules/service.ts';
+import { closeBrowser } from '../../support/servers/chromium.ts';
+import { LOSE } from '../../support/virtual/network.ts';
 
 afterAll(closeBrowser);
 

@@ -8,10 +8,10 @@ import * as nacos from 'raftbeat/nacos';
 import * as pubsub from 'raftbeat/pubsub';
 import * as websocket from 'raftbeat/websocket';
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Previous } from '../../support/previous-release.js';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Previous } from '../../support/previous-release.ts';
 
 const previous = new Previous();
 afterAll(() => previous[Symbol.dispose]());

@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, expect, test } from 'vitest';
-import { closeBrowser, openPage } from '../../support/servers/chromium.js';
+import { closeBrowser, openPage } from '../../support/servers/chromium.ts';
 
 afterAll(closeBrowser);
 

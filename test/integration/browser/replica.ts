@@ -4,7 +4,7 @@ import pg from 'pg';
 import { dashboard } from 'raftbeat/dashboard';
 import { inPostgres, Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
-import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.ts';
 
 const { DATABASE_URL, LABEL = '', PORT, FAILS, CRON = '', RAFTBEAT_UI_TOKEN: token } = process.env;
 

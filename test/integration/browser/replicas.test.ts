@@ -1,12 +1,12 @@
 // The dashboard of three replica processes on PostgreSQL, behind a round-robin proxy.
 import type { JobsReport } from 'raftbeat/dashboard';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { TOKEN } from '../../support/dashboard/mounted.js';
-import { listen, startProxy } from '../../support/dashboard/proxy.js';
-import { freeAddress } from '../../support/ports.js';
-import { Run } from '../../support/runs.js';
-import { closeBrowser, openPage } from '../../support/servers/chromium.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+import { TOKEN } from '../../support/dashboard/mounted.ts';
+import { listen, startProxy } from '../../support/dashboard/proxy.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { Run } from '../../support/runs.ts';
+import { closeBrowser, openPage } from '../../support/servers/chromium.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
 
 const ERROR = 'the <b>mail</b> server is down';
 const bearer = { authorization: `Bearer ${TOKEN}` };

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { inflateSync } from 'node:zlib';
 import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { closeBrowser, openPage } from '../../support/servers/chromium.js';
+import { closeBrowser, openPage } from '../../support/servers/chromium.ts';
 
 const ROOT = new URL('../../../', import.meta.url);
 const SITE = new URL('.docs/', ROOT);

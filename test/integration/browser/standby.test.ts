@@ -1,8 +1,8 @@
 import { dashboard } from 'raftbeat/dashboard';
 import { afterAll, expect, test } from 'vitest';
-import { listen } from '../../support/dashboard/proxy.js';
-import { elected } from '../../support/schedules/service.js';
-import { closeBrowser, openPage } from '../../support/servers/chromium.js';
+import { listen } from '../../support/dashboard/proxy.ts';
+import { elected } from '../../support/schedules/service.ts';
+import { closeBrowser, openPage } from '../../support/servers/chromium.ts';
 
 afterAll(closeBrowser);
 

@@ -2,11 +2,11 @@ import type { Page } from 'playwright-core';
 import { MemoryStore, RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
-import type { RaftMetrics } from '../../../src/wire/metrics-reply.js';
-import { PatientClock } from '../../support/patient-clock.js';
-import { freeAddress } from '../../support/ports.js';
-import { closeBrowser, openPage, startBrowser } from '../../support/servers/chromium.js';
-import { HOST, LEADER } from '../../support/virtual/watched.js';
+import type { RaftMetrics } from '../../../src/wire/metrics-reply.ts';
+import { PatientClock } from '../../support/patient-clock.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { closeBrowser, openPage, startBrowser } from '../../support/servers/chromium.ts';
+import { HOST, LEADER } from '../../support/virtual/watched.ts';
 
 const ends: (() => unknown)[] = [];
 

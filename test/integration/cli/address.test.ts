@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { readAddress } from '../../../src/cli/address.js';
+import { readAddress } from '../../../src/cli/address.ts';
 
 test.each([
   ['127.0.0.1:7001', '127.0.0.1:7001', '/raft', false],

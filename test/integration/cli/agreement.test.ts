@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { agreementOf, type Finding } from '../../../src/runtime/gate/agreement.js';
+import { agreementOf, type Finding } from '../../../src/runtime/gate/agreement.ts';
 
 /** Builds the `state` reply of a node that follows `leader`. */
 function answer(ip: string, leader: string | null, term = 3, rejoining = false): Finding {

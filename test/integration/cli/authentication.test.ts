@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Run } from '../../support/runs.js';
-import { listening } from '../../support/transports/http.js';
-import { BIN, cleanups, cluster, raftbeat, SECRET } from './kit.js';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Run } from '../../support/runs.ts';
+import { listening } from '../../support/transports/http.ts';
+import { BIN, cleanups, cluster, raftbeat, SECRET } from './kit.ts';
 
 const DEPLOYED = { NODE_ENV: undefined };
 const WITH_SECRET = { ...DEPLOYED, RAFTBEAT_SECRET: SECRET };

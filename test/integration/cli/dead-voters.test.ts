@@ -2,9 +2,9 @@ import { RaftNode } from 'raftbeat';
 import { Discovery, follow } from 'raftbeat/discovery';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test, vi } from 'vitest';
-import { PATIENCE_MS, STEADY_TIMEOUT_MS } from '../../support/patience.js';
-import { freeAddresses } from '../../support/ports.js';
-import { cleanups, raftbeat, SECRET } from './kit.js';
+import { PATIENCE_MS, STEADY_TIMEOUT_MS } from '../../support/patience.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { cleanups, raftbeat, SECRET } from './kit.ts';
 
 test('the command that follow() prints by default removes the dead voter', async () => {
   const printed = vi.spyOn(console, 'error').mockImplementation(() => {});

@@ -4,7 +4,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { isAlive, Run, until } from '../../support/runs.js';
+import { isAlive, Run, until } from '../../support/runs.ts';
 
 let directory: string;
 

@@ -1,9 +1,9 @@
 import { RaftNode, type RaftRequest, type RequestOptions } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
-import { cleanups, raftbeat } from './kit.js';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { cleanups, raftbeat } from './kit.ts';
 
 function withoutData({ data: _, ...heartbeat }: RaftRequest & { type: 'beat' }): RaftRequest {
   return heartbeat;

@@ -1,11 +1,11 @@
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
-import { gate } from '../../support/promises.js';
-import { cleanups, raftbeat } from './kit.js';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { gate } from '../../support/promises.ts';
+import { cleanups, raftbeat } from './kit.ts';
 
 test('`raftbeat state` succeeds during a handover, and says what the leader is waiting for', async () => {
   const members = await freeAddresses(3);

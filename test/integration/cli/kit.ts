@@ -1,15 +1,15 @@
 import { readFileSync } from 'node:fs';
 import { RaftNode } from 'raftbeat';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
-import { cleanups } from '../../support/cleanups.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Run } from '../../support/runs.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Run } from '../../support/runs.ts';
 
 const { bin, version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'));
 export const VERSION: string = version;
 export const BIN: string = bin.raftbeat;
-export { cleanups } from '../../support/cleanups.js';
+export { cleanups } from '../../support/cleanups.ts';
 
 export const SECRET = 'a secret of some length';
 

@@ -1,11 +1,11 @@
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
-import { PAUSE_MS } from '../../support/patience.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
-import { until } from '../../support/runs.js';
-import { cleanups, cluster, raftbeat, SECRET } from './kit.js';
+import { PAUSE_MS } from '../../support/patience.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { until } from '../../support/runs.ts';
+import { cleanups, cluster, raftbeat, SECRET } from './kit.ts';
 
 const WITH_SECRET = { RAFTBEAT_SECRET: SECRET };
 /** `--timeout` also limits each request, which must not time out because of a pause. */

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { expect, test } from 'vitest';
-import { reportSkip } from '../../support/skips.js';
-import { cleanups, raftbeat } from './kit.js';
+import { reportSkip } from '../../support/skips.ts';
+import { cleanups, raftbeat } from './kit.ts';
 
 /**
  * Runs a single-node cluster for one term, and returns the path of its store. With a registry, the store

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { cleanups, cluster, raftbeat, SECRET } from './kit.js';
+import { cleanups, cluster, raftbeat, SECRET } from './kit.ts';
 
 const WITH_SECRET = { RAFTBEAT_SECRET: SECRET };
 

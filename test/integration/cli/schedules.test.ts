@@ -13,12 +13,12 @@ import { controlSchedule, type ScheduleContext, schedule } from 'raftbeat/schedu
 import { MemoryRecord } from 'raftbeat/testing';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddress, freeAddresses } from '../../support/ports.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { listening } from '../../support/transports/http.js';
-import { cleanups, raftbeat, SECRET } from './kit.js';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddress, freeAddresses } from '../../support/ports.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { listening } from '../../support/transports/http.ts';
+import { cleanups, raftbeat, SECRET } from './kit.ts';
 
 const TOKEN = 'c2VjcmV0+dG9rZW4/Zm9y=';
 const WITH_SECRET = { RAFTBEAT_SECRET: SECRET };

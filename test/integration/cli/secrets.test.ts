@@ -5,11 +5,11 @@ import { MemoryStore, RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { expect, test } from 'vitest';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Run } from '../../support/runs.js';
-import { send } from '../../support/transports/http.js';
-import { BIN, cleanups, raftbeat } from './kit.js';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Run } from '../../support/runs.ts';
+import { send } from '../../support/transports/http.ts';
+import { BIN, cleanups, raftbeat } from './kit.ts';
 
 /** The secrets contain commas and quotes, to check that they are read verbatim. */
 const OLD = 'the old secret, "verbatim"';

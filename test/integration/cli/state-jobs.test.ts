@@ -2,10 +2,10 @@ import { RaftHost } from 'raftbeat/host';
 import { HttpTransport } from 'raftbeat/http';
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { expect, test, vi } from 'vitest';
-import { describeTroubledJobs } from '../../../src/cli/job-faults.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { freeAddress } from '../../support/ports.js';
-import { cleanups, cluster, raftbeat } from './kit.js';
+import { describeTroubledJobs } from '../../../src/cli/job-faults.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { cleanups, cluster, raftbeat } from './kit.ts';
 
 const fail = () => Promise.reject(new Error('password hunter2 was rejected'));
 

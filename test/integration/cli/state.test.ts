@@ -7,9 +7,9 @@ import { MemoryGroupStore, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { expect, test } from 'vitest';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
-import { cleanups, cluster, raftbeat } from './kit.js';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { cleanups, cluster, raftbeat } from './kit.ts';
 
 const pem = (name: string): string =>
   fileURLToPath(new URL(`../../support/fixtures/tls/${name}`, import.meta.url));

@@ -7,8 +7,8 @@ import { fileURLToPath } from 'node:url';
 import { RaftNode } from 'raftbeat';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { expect, test } from 'vitest';
-import { freeAddress } from '../../support/ports.js';
-import { cleanups, raftbeat, SECRET } from './kit.js';
+import { freeAddress } from '../../support/ports.ts';
+import { cleanups, raftbeat, SECRET } from './kit.ts';
 
 const pem = (name: string) => fileURLToPath(new URL(`../../support/fixtures/tls/${name}`, import.meta.url));
 const TLS = { key: readFileSync(pem('server.key')), cert: readFileSync(pem('server.crt')) };

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
-import { BIN, raftbeat, VERSION } from './kit.js';
+import { BIN, raftbeat, VERSION } from './kit.ts';
 
 test.each(['--help', '-h'])('`raftbeat %s` lists all commands', async (flag) => {
   const { code, stdout, stderr } = await raftbeat([flag]);

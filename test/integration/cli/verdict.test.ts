@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type Injection, judge, Ledger, type Step } from '../../../src/cli/demo/ledger.js';
+import { type Injection, judge, Ledger, type Step } from '../../../src/cli/demo/ledger.ts';
 
 function step(fencingToken: number, begin: number, changes: Partial<Step> = {}): Step {
   return { ip: `${fencingToken}:1`, fencingToken, begin, end: begin + 100, outcome: 'done', ...changes };

@@ -3,12 +3,12 @@ import { RaftHost } from 'raftbeat/host';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { expect, test } from 'vitest';
-import { voterProblems } from '../../../src/runtime/gate/voters.js';
-import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Previous } from '../../support/previous-release.js';
-import { cleanups, raftbeat } from './kit.js';
+import { voterProblems } from '../../../src/runtime/gate/voters.ts';
+import { decodeVotingStatus } from '../../../src/wire/voting-status.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { cleanups, raftbeat } from './kit.ts';
 
 const leaderTimeoutMs = 2_000;
 const exitCode = async (...args: string[]) => (await raftbeat(['state', ...args])).code;

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test, vi } from 'vitest';
-import { PeerAgent } from '../../../src/transports/http/agent.js';
-import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Run, runExample } from '../../support/runs.js';
-import { ask, client, rejection } from '../../support/transports/http.js';
-import { BIN, cleanups, raftbeat, SECRET } from './kit.js';
+import { PeerAgent } from '../../../src/transports/http/agent.ts';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Run, runExample } from '../../support/runs.ts';
+import { ask, client, rejection } from '../../support/transports/http.ts';
+import { BIN, cleanups, raftbeat, SECRET } from './kit.ts';
 
 /**
  * Prepares a cluster of two servers and a witness. Returns their addresses, the witness's arguments and a

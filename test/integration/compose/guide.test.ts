@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { NPM_ENV } from '../../support/extra-certificates.js';
-import { reportSkip } from '../../support/skips.js';
-import { tarball } from '../../support/tarball.js';
+import { readDocument } from '../../docs/documents.ts';
+import { NPM_ENV } from '../../support/extra-certificates.ts';
+import { reportSkip } from '../../support/skips.ts';
+import { tarball } from '../../support/tarball.ts';
 
 /** Includes the download of the base image. */
 const SETUP_TIMEOUT_MS = 900_000;

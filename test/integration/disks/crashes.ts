@@ -1,4 +1,4 @@
-import { DiskModel, type DiskStep, type DiskWrite, hashOf, type Image } from './images.js';
+import { DiskModel, type DiskStep, type DiskWrite, hashOf, type Image } from './images.ts';
 
 /**
  * A disk operation, with the numbers of started and acknowledged saves at the time of the operation.

@@ -2,19 +2,19 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { StoredState } from '../../../src/core/outputs.js';
-import type { Base, Batch, DataChanges, StoredDatum } from '../../../src/core/registry/datum.js';
-import type { Stored } from '../../../src/runtime/store/store.js';
-import { FileStore } from '../../../src/stores/file/file.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { appends, crashes, isIn, type NotedStep } from './crashes.js';
-import { DiskModel, type DiskWrite, type Image } from './images.js';
-import { disk } from './recorded-disk.js';
+import type { StoredState } from '../../../src/core/outputs.ts';
+import type { Base, Batch, DataChanges, StoredDatum } from '../../../src/core/registry/datum.ts';
+import type { Stored } from '../../../src/runtime/store/store.ts';
+import { FileStore } from '../../../src/stores/file/file.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { appends, crashes, isIn, type NotedStep } from './crashes.ts';
+import { DiskModel, type DiskWrite, type Image } from './images.ts';
+import { disk } from './recorded-disk.ts';
 
 const SECTOR = 512;
 
 vi.mock('node:fs/promises', async (original) => {
-  const { recorded } = await import('./recorded-disk.js');
+  const { recorded } = await import('./recorded-disk.ts');
   return recorded(await original(), (name) => name.startsWith('state'));
 });
 

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { RaftError } from '../../../src/core/errors.js';
-import type { StoredState } from '../../../src/core/outputs.js';
-import type { Batch, DataChanges, StoredDatum } from '../../../src/core/registry/datum.js';
-import type { Stored } from '../../../src/runtime/store/store.js';
-import { FileStore } from '../../../src/stores/file/file.js';
-import { FileLock } from '../../../src/stores/lock.js';
-import { gate, outcome } from '../../support/promises.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { RaftError } from '../../../src/core/errors.ts';
+import type { StoredState } from '../../../src/core/outputs.ts';
+import type { Batch, DataChanges, StoredDatum } from '../../../src/core/registry/datum.ts';
+import type { Stored } from '../../../src/runtime/store/store.ts';
+import { FileStore } from '../../../src/stores/file/file.ts';
+import { FileLock } from '../../../src/stores/lock.ts';
+import { gate, outcome } from '../../support/promises.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 /** Runs before each `open` and `rename`, so that a test can observe or delay the call. */
 const beforeStep = vi.hoisted(() => vi.fn(async (_step: string, _path: unknown) => {}));

@@ -4,10 +4,10 @@
  */
 import { rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { RaftError } from '../../../src/index.js';
-import { FileGroupStore, FileStore } from '../../../src/stores/file/file.js';
-import { LmdbStore } from '../../../src/stores/lmdb.js';
-import { NacosDatumFiles } from '../../../src/stores/nacos-files.js';
+import type { RaftError } from '../../../src/index.ts';
+import { FileGroupStore, FileStore } from '../../../src/stores/file/file.ts';
+import { LmdbStore } from '../../../src/stores/lmdb.ts';
+import { NacosDatumFiles } from '../../../src/stores/nacos-files.ts';
 
 interface Subject {
   /** Opens the store, and resolves with the number of test writes that it contains. */

@@ -1,10 +1,10 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { compiled } from '../../support/compiled.js';
-import { canUnshare } from '../../support/namespaces.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { compiled } from '../../support/compiled.ts';
+import { canUnshare } from '../../support/namespaces.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const canMount = canUnshare('tests of full disks', '--mount');
 

@@ -3,9 +3,9 @@ import { type GroupStore, MemoryGroupStore, RaftError, type StoredState } from '
 import { FileGroupStore } from 'raftbeat/file';
 import { groupStoreContract, type StoreHarness } from 'raftbeat/testing';
 import { describe, expect, it } from 'vitest';
-import { testContract } from '../../support/contract-tests.js';
-import { testAgainstFaultyStores } from '../../support/stores/faulty-stores.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { testContract } from '../../support/contract-tests.ts';
+import { testAgainstFaultyStores } from '../../support/stores/faulty-stores.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const memory: StoreHarness<GroupStore> = {
   create: async () => ({ open: () => new MemoryGroupStore(), dispose: async () => {} }),

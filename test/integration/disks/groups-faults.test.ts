@@ -4,13 +4,13 @@ import { setImmediate as turn } from 'node:timers/promises';
 import type { StoredState } from 'raftbeat';
 import { FileGroupStore } from 'raftbeat/file';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { appends, crashes, isIn, type NotedStep } from './crashes.js';
-import type { DiskStep, Image } from './images.js';
-import { disk } from './recorded-disk.js';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { appends, crashes, isIn, type NotedStep } from './crashes.ts';
+import type { DiskStep, Image } from './images.ts';
+import { disk } from './recorded-disk.ts';
 
 vi.mock('node:fs/promises', async (original) => {
-  const { recorded } = await import('./recorded-disk.js');
+  const { recorded } = await import('./recorded-disk.ts');
   return recorded(await original(), (name) => name.startsWith('groups'));
 });
 
@@ -245,7 +245,7 @@ describe("FileGroupStore's log", () => {
   it('is rejected if its header has an invalid `format` or the wrong `kind`', async () => {
     const place = join(directory, 'state');
     mkdirSync(place);
-    const { encodeLine } = await import('../../../src/stores/file/lines.js');
+    const { encodeLine } = await import('../../../src/stores/file/lines.ts');
     const header = { format: 1, kind: 'groups', ip: IP, groups: 0, nextSequence: 1 };
     for (const wrong of [{ format: 0 }, { kind: 'tail' }]) {
       const line = encodeLine({ generation: 0, sequence: 0 }, { ...header, ...wrong });

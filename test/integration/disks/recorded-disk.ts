@@ -1,6 +1,6 @@
 import { constants } from 'node:fs';
 import { basename } from 'node:path';
-import type { DiskStep } from './images.js';
+import type { DiskStep } from './images.ts';
 
 type FileSystem = typeof import('node:fs/promises');
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { recipesOf } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
+import { recipesOf } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
 
 test("the dashboard's session check lets users view, and only administrators control", async () => {
   await using workspace = await Workspace.create();

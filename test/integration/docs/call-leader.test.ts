@@ -1,9 +1,9 @@
 // Runs the recipe that forwards calls to the leader, as three processes.
 import { readFileSync } from 'node:fs';
 import { assert, test } from 'vitest';
-import { ROOT } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { PATIENCE_MS } from '../../support/patience.js';
+import { ROOT } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
 
 const RECIPE = readFileSync(`${ROOT}examples/recipes/call-leader.ts`, 'utf8');
 const retryingFor = (ms: number): string => RECIPE.replace(/(?<=RETRY_FOR_MS = )[\d_]+/, String(ms));

@@ -3,9 +3,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { test } from 'vitest';
-import { fragmentOf } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { isAlive, until } from '../../support/runs.js';
+import { fragmentOf } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { isAlive, until } from '../../support/runs.ts';
 
 const SNIPPET = fragmentOf('src/docs/jobs.md', 'execa(');
 

@@ -1,6 +1,6 @@
 import { test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
+import { readDocument } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
 
 const snippet = readDocument('src/docs/shutdown.md').snippets.find(({ code }) =>
   code.includes('crashed: true'),

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { readDocument, recipesOf } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
+import { readDocument, recipesOf } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
 
 const PAGE = 'src/docs/operations.md';
 

@@ -4,14 +4,14 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { expect, test } from 'vitest';
-import { ROOT, snippetsOfKind } from '../../docs/documents.js';
-import { cleanups } from '../../support/cleanups.js';
-import { canUnshare } from '../../support/namespaces.js';
-import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Run, until } from '../../support/runs.js';
-import { tarball } from '../../support/tarball.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { ROOT, snippetsOfKind } from '../../docs/documents.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { canUnshare } from '../../support/namespaces.ts';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Run, until } from '../../support/runs.ts';
+import { tarball } from '../../support/tarball.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const canMount = canUnshare('tests of full disks', '--mount');
 

@@ -1,8 +1,8 @@
 // Runs the recipes that migration.md lists, in the situations that they are meant for.
 import { beforeAll, describe, test } from 'vitest';
-import { readDocument, recipesOf } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+import { readDocument, recipesOf } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
 
 const jobs = recipesOf('src/docs/jobs.md');
 const replicas = recipesOf('src/docs/replicas.md');

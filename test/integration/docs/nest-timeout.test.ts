@@ -1,7 +1,7 @@
 import { transformSync } from 'esbuild';
 import { expect, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
+import { readDocument } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
 
 const [options] = /\{ firstRun: .*?\}/.exec(readDocument('src/docs/frameworks.md').text) ?? [];
 const PROGRAM = `

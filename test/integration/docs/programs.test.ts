@@ -10,11 +10,11 @@ import {
   type Snippet,
   setupOf,
   snippetsOfKind,
-} from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { until } from '../../support/runs.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+} from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { until } from '../../support/runs.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 /** Runs a snippet until its job has printed, and checks that it shuts down cleanly on SIGTERM. */
 async function checkService(

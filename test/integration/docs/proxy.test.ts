@@ -5,12 +5,12 @@ import { createSecureServer } from 'node:http2';
 import { join } from 'node:path';
 import { RaftNode, type Transport } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { isInstalled } from '../../support/debian.js';
-import { PatientClock } from '../../support/patient-clock.js';
-import { freeAddress } from '../../support/ports.js';
-import { Server } from '../../support/servers/server.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { readDocument } from '../../docs/documents.ts';
+import { isInstalled } from '../../support/debian.ts';
+import { PatientClock } from '../../support/patient-clock.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { Server } from '../../support/servers/server.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 import {
   answerPeer,
   ask,
@@ -21,9 +21,9 @@ import {
   rejection,
   SECRET,
   SNAPSHOT,
-} from '../../support/transports/http.js';
-import { HTTP_BASED, starter } from '../../support/transports/http-based.js';
-import { peer } from '../../support/transports/websocket.js';
+} from '../../support/transports/http.ts';
+import { HTTP_BASED, starter } from '../../support/transports/http-based.ts';
+import { peer } from '../../support/transports/websocket.ts';
 
 const hasNginx = await isInstalled('nginx');
 

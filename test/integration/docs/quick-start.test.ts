@@ -3,10 +3,10 @@
 import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { assert, test, vi } from 'vitest';
-import { exportedBy, readDocument } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { PAUSE_MS } from '../../support/patience.js';
-import { until } from '../../support/runs.js';
+import { exportedBy, readDocument } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { PAUSE_MS } from '../../support/patience.ts';
+import { until } from '../../support/runs.ts';
 
 /** The default election timeout of `fromEnv()`. */
 const TIMEOUT_MS = 5_000;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { fragmentOf, recipesOf } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
+import { fragmentOf, recipesOf } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
 
 test("the README's signal handler closes the pool after the job has ended, and exits", async () => {
   const service = `

@@ -1,10 +1,10 @@
 // Runs the programs of the two pages on schedules in the situations that they are meant for.
 import pg from 'pg';
 import { describe, onTestFinished, test } from 'vitest';
-import { readDocument, recipesOf } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { until } from '../../support/runs.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+import { readDocument, recipesOf } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { until } from '../../support/runs.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
 
 const recipe = recipesOf('src/docs/scheduling.md');
 const operating = recipesOf('src/docs/operating-schedules.md');

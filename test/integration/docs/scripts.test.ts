@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { transformSync } from 'esbuild';
 import { describe, expect, test } from 'vitest';
-import { ROOT } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+import { ROOT } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
 
 const recipe = (name: string): string =>
   transformSync(readFileSync(`${ROOT}examples/recipes/script/${name}`, 'utf8'), { loader: 'ts' }).code;

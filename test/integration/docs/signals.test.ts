@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { connect } from 'node:net';
 import { describe, expect, test } from 'vitest';
-import { readDocument, recipesOf, type Snippet } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
+import { readDocument, recipesOf, type Snippet } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
 
 /** Returns the program in a file, or else its `@example`, that contains `text`, and replaces that text. */
 function programIn(path: string, text: string, replacement: string): Snippet {

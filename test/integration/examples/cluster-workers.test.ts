@@ -8,11 +8,11 @@ import { tmpdir } from 'node:os';
 import { join, sep } from 'node:path';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { DOCUMENTS, fragmentOf, ROOT, readDocument, recipesOf } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { PRIMARY, stopWorker } from '../../support/cluster-worker.js';
-import { exampleEnv } from '../../support/runs.js';
-import { START, type Started } from '../slow-jobs/servers.js';
+import { DOCUMENTS, fragmentOf, ROOT, readDocument, recipesOf } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { PRIMARY, stopWorker } from '../../support/cluster-worker.ts';
+import { exampleEnv } from '../../support/runs.ts';
+import { START, type Started } from '../slow-jobs/servers.ts';
 
 interface Service {
   readonly path: string;

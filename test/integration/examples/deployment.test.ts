@@ -1,9 +1,9 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { readSettings } from '../../../src/env/settings.js';
-import { ignoredVariables } from '../../../src/env/variables.js';
-import { instanceThatPrints, startInstances } from './instances.js';
+import { readSettings } from '../../../src/env/settings.ts';
+import { ignoredVariables } from '../../../src/env/variables.ts';
+import { instanceThatPrints, startInstances } from './instances.ts';
 
 const RAFTBEAT_SECRET = 'a secret of some length';
 const read = (name: string) =>

@@ -3,18 +3,18 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from 'node:net';
 import { RaftNode } from 'raftbeat';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { Guarded } from '../../../examples/fencing/guarded.js';
-import { inPostgres } from '../../../examples/fencing/postgres.js';
-import { inRedis } from '../../../examples/fencing/redis.js';
-import { inRegistry } from '../../../examples/fencing/registry.js';
-import { inS3 } from '../../../examples/fencing/s3.js';
-import { cleanups } from '../../support/cleanups.js';
-import { isInstalled } from '../../support/debian.js';
-import { freeAddresses } from '../../support/ports.js';
-import { type Run, runExample, until } from '../../support/runs.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
-import { REDIS, Server } from '../../support/servers/server.js';
-import { proxyTo } from '../../support/transports/proxy.js';
+import type { Guarded } from '../../../examples/fencing/guarded.ts';
+import { inPostgres } from '../../../examples/fencing/postgres.ts';
+import { inRedis } from '../../../examples/fencing/redis.ts';
+import { inRegistry } from '../../../examples/fencing/registry.ts';
+import { inS3 } from '../../../examples/fencing/s3.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { isInstalled } from '../../support/debian.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { type Run, runExample, until } from '../../support/runs.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
+import { REDIS, Server } from '../../support/servers/server.ts';
+import { proxyTo } from '../../support/transports/proxy.ts';
 
 interface Store {
   readonly url: string;

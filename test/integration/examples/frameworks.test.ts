@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { isInstalled } from '../../support/debian.js';
-import { REDIS, Server } from '../../support/servers/server.js';
-import { instanceThatPrints, startInstances } from './instances.js';
+import { isInstalled } from '../../support/debian.ts';
+import { REDIS, Server } from '../../support/servers/server.ts';
+import { instanceThatPrints, startInstances } from './instances.ts';
 
 test.runIf(await isInstalled('redis-server'))(
   'in the BullMQ example, only the current leader produces jobs, and every instance consumes jobs',

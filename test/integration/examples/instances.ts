@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { freeAddresses } from '../../support/ports.js';
-import { type Run, runExample, until } from '../../support/runs.js';
+import { freeAddresses } from '../../support/ports.ts';
+import { type Run, runExample, until } from '../../support/runs.ts';
 
 export interface Instance {
   readonly ip: string;

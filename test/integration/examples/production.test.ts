@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { ROOT } from '../../docs/documents.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Run, runExample, until } from '../../support/runs.js';
+import { ROOT } from '../../docs/documents.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Run, runExample, until } from '../../support/runs.ts';
 
 const FOLDER = join(ROOT, 'examples/deployment');
 const SECRET = 'a secret of some length';

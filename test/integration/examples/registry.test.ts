@@ -2,7 +2,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { isAlive, type Run, runExample, until } from '../../support/runs.js';
+import { isAlive, type Run, runExample, until } from '../../support/runs.ts';
 
 let directory: string;
 

@@ -1,9 +1,9 @@
 import { transformSync } from 'esbuild';
 import { describe, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { type Run, until } from '../../support/runs.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+import { readDocument } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { type Run, until } from '../../support/runs.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
 
 const RECIPE = readDocument('examples/recipes/roles.ts').text;
 const POLL = /console\.log\(`polling.*/;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { freeAddresses } from '../../support/ports.js';
-import { runExample } from '../../support/runs.js';
+import { freeAddresses } from '../../support/ports.ts';
+import { runExample } from '../../support/runs.ts';
 
 test('the node in the single-node example becomes the leader, runs its job and stops', async () => {
   await using run = runExample('single.ts');

@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { ROOT, readDocument } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+import { ROOT, readDocument } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
 
 const FILES = ['jobs.mjs', 'main.mjs', 'jobs.test.mjs'];
 const ENV = { NODE_ENV: undefined };

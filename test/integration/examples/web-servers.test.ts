@@ -1,10 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { freeAddresses } from '../../support/ports.js';
-import { exampleEnv, until } from '../../support/runs.js';
-import { type Instance, instanceThatPrints, startInstances } from './instances.js';
+import { readDocument } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { exampleEnv, until } from '../../support/runs.ts';
+import { type Instance, instanceThatPrints, startInstances } from './instances.ts';
 
 /** Waits until all instances agree on which of them is the leader. */
 function agreedLeader<T extends Omit<Instance, 'directory'>>(instances: readonly T[]): Promise<T> {

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { isInstalled } from '../../support/debian.js';
+import { isInstalled } from '../../support/debian.ts';
 
 const RULES = fileURLToPath(new URL('../../../examples/deployment/alerts.yaml', import.meta.url));
 const CASES = fileURLToPath(new URL('alerts.yaml', import.meta.url));

@@ -4,9 +4,9 @@ import { RaftHost } from 'raftbeat/host';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { describe, test } from 'vitest';
-import { isInstalled } from '../../support/debian.js';
-import { type Instance, type Job, KINDS, type Kind, Service } from '../../support/schedules/service.js';
-import { Scrapes } from './scrapes.js';
+import { isInstalled } from '../../support/debian.ts';
+import { type Instance, type Job, KINDS, type Kind, Service } from '../../support/schedules/service.ts';
+import { Scrapes } from './scrapes.ts';
 
 const SCRAPE_SECONDS = 15;
 

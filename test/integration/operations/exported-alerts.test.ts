@@ -5,10 +5,10 @@ import { Replica } from 'raftbeat/replicas';
 import { controlSchedule, type ScheduleContext, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { isInstalled } from '../../support/debian.js';
-import { fail } from '../../support/schedules/schedule-cluster.js';
-import { World } from '../../support/virtual/time.js';
-import { Scrapes } from './scrapes.js';
+import { isInstalled } from '../../support/debian.ts';
+import { fail } from '../../support/schedules/schedule-cluster.ts';
+import { World } from '../../support/virtual/time.ts';
+import { Scrapes } from './scrapes.ts';
 
 const ignore = (): void => {};
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { isInstalled } from '../../support/debian.js';
+import { isInstalled } from '../../support/debian.ts';
 
 const FOLDER = fileURLToPath(new URL('../../../examples/deployment/', import.meta.url));
 const run = promisify(execFile);

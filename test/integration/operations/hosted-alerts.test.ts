@@ -3,11 +3,11 @@ import { readFileSync } from 'node:fs';
 import { Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { describe, expect, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { isInstalled } from '../../support/debian.js';
-import { START } from '../../support/schedules/schedule-cluster.js';
-import { type Instance, Service } from '../../support/schedules/service.js';
-import { RULES, Scrapes } from './scrapes.js';
+import { readDocument } from '../../docs/documents.ts';
+import { isInstalled } from '../../support/debian.ts';
+import { START } from '../../support/schedules/schedule-cluster.ts';
+import { type Instance, Service } from '../../support/schedules/service.ts';
+import { RULES, Scrapes } from './scrapes.ts';
 
 const hasPromtool = await isInstalled('promtool', 'prometheus');
 

@@ -3,9 +3,9 @@ import { Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test } from 'vitest';
-import { L } from '../../support/constants.js';
-import { isInstalled } from '../../support/debian.js';
-import { fail, iso, START } from '../../support/schedules/schedule-cluster.js';
+import { L } from '../../support/constants.ts';
+import { isInstalled } from '../../support/debian.ts';
+import { fail, iso, START } from '../../support/schedules/schedule-cluster.ts';
 import {
   EVERY_MINUTE,
   elected,
@@ -13,8 +13,8 @@ import {
   type Instance,
   KINDS,
   type Kind,
-} from '../../support/schedules/service.js';
-import { Scrapes } from './scrapes.js';
+} from '../../support/schedules/service.ts';
+import { Scrapes } from './scrapes.ts';
 
 const hasPromtool = await isInstalled('promtool', 'prometheus');
 

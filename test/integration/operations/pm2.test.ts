@@ -6,9 +6,9 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { buildProgram } from '../../support/bundled.js';
-import { hasPm2, PM2, pm2Env } from '../../support/pm2.js';
-import { freeAddresses } from '../../support/ports.js';
+import { buildProgram } from '../../support/bundled.ts';
+import { hasPm2, PM2, pm2Env } from '../../support/pm2.ts';
+import { freeAddresses } from '../../support/ports.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const CONFIG = join(ROOT, 'examples/deployment/ecosystem.config.cjs');

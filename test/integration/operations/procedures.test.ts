@@ -1,8 +1,8 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import type { StateReply } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { reportSkip } from '../../support/skips.js';
-import { commandsBelow, SECRET, Site } from './site.js';
+import { reportSkip } from '../../support/skips.ts';
+import { commandsBelow, SECRET, Site } from './site.ts';
 
 /** The test timeout is longer than the commands' own timeouts, so that a failing test still cleans up. */
 const LONG_TIMEOUT = { timeout: 600_000 };

@@ -13,11 +13,11 @@ import {
 } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { isInstalled } from '../../support/debian.js';
-import { fail, untilAborted } from '../../support/schedules/schedule-cluster.js';
-import { World } from '../../support/virtual/time.js';
-import { Collector } from './collector.js';
-import { Scrapes } from './scrapes.js';
+import { isInstalled } from '../../support/debian.ts';
+import { fail, untilAborted } from '../../support/schedules/schedule-cluster.ts';
+import { World } from '../../support/virtual/time.ts';
+import { Collector } from './collector.ts';
+import { Scrapes } from './scrapes.ts';
 
 const HOUR = 3_600_000;
 const ignore = (): void => {};

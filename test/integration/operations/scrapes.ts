@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { Registry } from 'prom-client';
 import { expect, onTestFinished } from 'vitest';
-import { START } from '../../support/schedules/schedule-cluster.js';
+import { START } from '../../support/schedules/schedule-cluster.ts';
 
 export const RULES: string = fileURLToPath(
   new URL('../../../examples/deployment/alerts.yaml', import.meta.url),

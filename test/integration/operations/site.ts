@@ -16,7 +16,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { RaftReply, RaftRequest } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
-import { buildProgram } from '../../support/bundled.js';
+import { buildProgram } from '../../support/bundled.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const HERE = fileURLToPath(new URL('.', import.meta.url));

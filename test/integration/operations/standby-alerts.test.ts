@@ -6,11 +6,11 @@ import { exportToOpenTelemetry } from 'raftbeat/opentelemetry';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { isInstalled } from '../../support/debian.js';
-import { fail } from '../../support/schedules/schedule-cluster.js';
-import { World } from '../../support/virtual/time.js';
-import { Collector } from './collector.js';
-import { Scrapes } from './scrapes.js';
+import { isInstalled } from '../../support/debian.ts';
+import { fail } from '../../support/schedules/schedule-cluster.ts';
+import { World } from '../../support/virtual/time.ts';
+import { Collector } from './collector.ts';
+import { Scrapes } from './scrapes.ts';
 
 const OFTEN = '*/5 * * * *';
 const RARELY = '0 0 1 6 *';

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { isInstalled } from '../../support/debian.js';
-import { canUnshare } from '../../support/namespaces.js';
+import { isInstalled } from '../../support/debian.ts';
+import { canUnshare } from '../../support/namespaces.ts';
 
 const OWN_MACHINE = ['--net', '--mount', 'sh', '-c'];
 const canRun =

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { Live } from '../../../examples/playground/live.js';
-import { leaderOf, type Mode, type PeerView } from '../../../examples/playground/picture.js';
-import { NEW_RUN } from '../../../examples/playground/run.js';
+import { Live } from '../../../examples/playground/live.ts';
+import { leaderOf, type Mode, type PeerView } from '../../../examples/playground/picture.ts';
+import { NEW_RUN } from '../../../examples/playground/run.ts';
 
 /** Returns a cluster with a leader. */
 async function led(

@@ -4,11 +4,11 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { Live } from '../../../examples/playground/live.js';
-import { isInFlight, type Picture } from '../../../examples/playground/picture.js';
-import { fromHash, NEW_RUN } from '../../../examples/playground/run.js';
-import { runExample } from '../../support/runs.js';
-import { closeBrowser, openPage, PATIENCE_MS } from '../../support/servers/chromium.js';
+import { Live } from '../../../examples/playground/live.ts';
+import { isInFlight, type Picture } from '../../../examples/playground/picture.ts';
+import { fromHash, NEW_RUN } from '../../../examples/playground/run.ts';
+import { runExample } from '../../support/runs.ts';
+import { closeBrowser, openPage, PATIENCE_MS } from '../../support/servers/chromium.ts';
 
 /**
  * These timeouts are generous: they only catch hangs, and leave time to install a browser. No assertion

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { fromHash, NEW_RUN, type Run, toHash } from '../../../examples/playground/run.js';
+import { fromHash, NEW_RUN, type Run, toHash } from '../../../examples/playground/run.ts';
 
 const RUN: Run = {
   seed: 7,

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { ScenarioShow } from '../../../examples/playground/scenario.js';
+import { ScenarioShow } from '../../../examples/playground/scenario.ts';
 
 const CASES = new URL('../../unit/scenarios/cases/', import.meta.url);
 const names = readdirSync(CASES);

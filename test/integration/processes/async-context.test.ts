@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { compiled } from '../../support/compiled.js';
+import { compiled } from '../../support/compiled.ts';
 
 test.each([[[]], [['--no-async-context-frame']]])(
   'with the flags %j, raftbeat does not retain the async context of the request that first loaded it',

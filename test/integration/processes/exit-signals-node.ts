@@ -6,7 +6,7 @@
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { onExit } from 'signal-exit';
-import { RaftNode } from '../../../src/index.js';
+import { RaftNode } from '../../../src/index.ts';
 
 const [, , other = '', when = 'after'] = process.argv;
 const nodes = ['a', 'b'].map((ip) => new RaftNode({ ip, stopOnSignals: ['SIGUSR2'] }));

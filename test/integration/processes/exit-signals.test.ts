@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterEach, expect, test, vi } from 'vitest';
-import { compiled } from '../../support/compiled.js';
-import { PATIENCE_MS } from '../../support/patience.js';
+import { compiled } from '../../support/compiled.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
 
 const program = await compiled(new URL('exit-signals-node.ts', import.meta.url));
 const children: ChildProcess[] = [];

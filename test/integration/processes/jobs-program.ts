@@ -5,9 +5,9 @@
  */
 import { executionAsyncResource } from 'node:async_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { RaftHost } from '../../../src/host/host.js';
-import { RaftNode } from '../../../src/index.js';
-import { heapBytes } from '../../support/heap.js';
+import { RaftHost } from '../../../src/host/host.ts';
+import { RaftNode } from '../../../src/index.ts';
+import { heapBytes } from '../../support/heap.ts';
 
 const CALLS = 2_000;
 const exitListeners = process.listenerCount('exit');

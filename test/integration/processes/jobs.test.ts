@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { compiled } from '../../support/compiled.js';
+import { compiled } from '../../support/compiled.ts';
 
 const program = await compiled(new URL('jobs-program.ts', import.meta.url));
 

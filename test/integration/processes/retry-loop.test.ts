@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { Workspace } from '../../docs/workspace.js';
-import { freeAddresses } from '../../support/ports.js';
-import { until } from '../../support/runs.js';
+import { Workspace } from '../../docs/workspace.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { until } from '../../support/runs.ts';
 
 /** Retries without a delay, and resigns on SIGUSR2. */
 const SERVICE = `

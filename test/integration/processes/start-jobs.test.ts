@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Workspace } from '../../docs/workspace.js';
+import { Workspace } from '../../docs/workspace.ts';
 
 /** Runs `statements` on line 5 of a program, and returns how that program ends. */
 async function runWith(statements: string) {

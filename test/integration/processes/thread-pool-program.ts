@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { RaftNode } from 'raftbeat';
 import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { RaftHost } from 'raftbeat/host';
-import { keepThreadPoolBusy } from '../../support/busy-thread-pool.js';
+import { keepThreadPoolBusy } from '../../support/busy-thread-pool.ts';
 
 const [kind, waitMs] = process.argv.slice(2);
 const trace = new AsyncLocalStorage<string>();

@@ -1,7 +1,7 @@
 import { test } from 'vitest';
-import { compiled } from '../../support/compiled.js';
-import { Run } from '../../support/runs.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { compiled } from '../../support/compiled.ts';
+import { Run } from '../../support/runs.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const program = await compiled(new URL('thread-pool-program.ts', import.meta.url));
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe } from 'vitest';
-import { type Account, findKubernetes, Kubernetes } from '../../support/servers/kubernetes.js';
+import { type Account, findKubernetes, Kubernetes } from '../../support/servers/kubernetes.ts';
 
 const bin = await findKubernetes();
 

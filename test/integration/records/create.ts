@@ -1,5 +1,5 @@
-import { encodeEntry } from '../../../src/replicas/lease-entry.js';
-import { connect } from './open.js';
+import { encodeEntry } from '../../../src/replicas/lease-entry.ts';
+import { connect } from './open.ts';
 
 /** A released lease spares the first leader its wait. */
 export const RELEASED = encodeEntry({

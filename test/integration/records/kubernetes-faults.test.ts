@@ -5,15 +5,15 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { inKubernetes, type Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { expect, test } from 'vitest';
-import { nowMs } from '../../bench/failover/watch.js';
-import { cleanups } from '../../support/cleanups.js';
-import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { Run } from '../../support/runs.js';
-import { ALL_VERBS } from '../../support/servers/kubernetes.js';
-import { expectFailover, Fleet } from '../replicas/fleet.js';
-import { describeOnKubernetes } from './cluster.js';
-import { connected, newReplica } from './suite.js';
+import { nowMs } from '../../bench/failover/watch.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { Run } from '../../support/runs.ts';
+import { ALL_VERBS } from '../../support/servers/kubernetes.ts';
+import { expectFailover, Fleet } from '../replicas/fleet.ts';
+import { describeOnKubernetes } from './cluster.ts';
+import { connected, newReplica } from './suite.ts';
 
 const LONG_TIMEOUT = 5_000;
 

@@ -1,5 +1,5 @@
-import { describeOnKubernetes } from './cluster.js';
-import { recordSuite } from './suite.js';
+import { describeOnKubernetes } from './cluster.ts';
+import { recordSuite } from './suite.ts';
 
 describeOnKubernetes('a record in a Kubernetes Lease', ({ cluster, account }) => {
   recordSuite({

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { snippetsOfKind } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { withoutPauseWarnings } from '../../support/patience.js';
-import { Run } from '../../support/runs.js';
-import { describeOnKubernetes } from './cluster.js';
-import { connected } from './suite.js';
+import { snippetsOfKind } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { withoutPauseWarnings } from '../../support/patience.ts';
+import { Run } from '../../support/runs.ts';
+import { describeOnKubernetes } from './cluster.ts';
+import { connected } from './suite.ts';
 
 describeOnKubernetes('in a namespace that enforces the restricted Pod Security level', ({ cluster }) => {
   let controllers: Run;

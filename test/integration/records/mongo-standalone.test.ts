@@ -1,10 +1,10 @@
 import { type Collection, MongoClient } from 'mongodb';
 import { inMongo, type MongoCollection } from 'raftbeat/replicas';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { command, findMongo, startMongod } from '../../support/servers/mongo.js';
-import type { Server } from '../../support/servers/server.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { command, findMongo, startMongod } from '../../support/servers/mongo.ts';
+import type { Server } from '../../support/servers/server.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const bin = await findMongo();
 const call = (timeoutMs = 60_000) => ({ signal: AbortSignal.timeout(timeoutMs), timeoutMs });

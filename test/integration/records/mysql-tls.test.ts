@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import type { ConnectionOptions } from 'mysql2';
 import { inMysql } from 'raftbeat/mysql';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { optionsOfProfile } from '../../../src/workarounds/mysql-tls.js';
-import { cleanups } from '../../support/cleanups.js';
-import { isInstalled } from '../../support/debian.js';
-import { findMariadb, type Mysql, startMysql } from '../../support/servers/mysql.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { newReplica } from './suite.js';
+import { optionsOfProfile } from '../../../src/workarounds/mysql-tls.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { isInstalled } from '../../support/debian.ts';
+import { findMariadb, type Mysql, startMysql } from '../../support/servers/mysql.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { newReplica } from './suite.ts';
 
 const product = (await isInstalled('openssl')) ? await findMariadb() : null;
 

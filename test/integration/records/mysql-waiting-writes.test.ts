@@ -2,10 +2,10 @@
 import { connect } from 'node:net';
 import { inMysql } from 'raftbeat/mysql';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { IS_BRIEF } from '../../support/brief.js';
-import { cleanups } from '../../support/cleanups.js';
-import { findMariadb, findMysql, type Mysql, startMysql } from '../../support/servers/mysql.js';
-import { newReplica } from './suite.js';
+import { IS_BRIEF } from '../../support/brief.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { findMariadb, findMysql, type Mysql, startMysql } from '../../support/servers/mysql.ts';
+import { newReplica } from './suite.ts';
 
 const MARIADB = { name: 'MariaDB', prefix: 'rpl_semi_sync_master', flags: ['--log-bin', '--server-id=1'] };
 const MYSQL = {

@@ -1,9 +1,9 @@
 // Runs the example's check of an instance in two NestJS processes, whose own pool can be closed with SIGUSR2.
 import { transformSync } from 'esbuild';
 import { expect, onTestFinished, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { findMariadb, startMysql } from '../../support/servers/mysql.js';
+import { readDocument } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { findMariadb, startMysql } from '../../support/servers/mysql.ts';
 
 const product = await findMariadb();
 const check = readDocument('examples/recipes/nest-pool-check.ts').text;

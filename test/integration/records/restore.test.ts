@@ -7,16 +7,16 @@ import pg from 'pg';
 import { startJobs } from 'raftbeat/jobs';
 import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { cleanups } from '../../support/cleanups.js';
-import { condaPrograms } from '../../support/conda.js';
-import { isInstalled } from '../../support/debian.js';
-import { findMongo, startMongod } from '../../support/servers/mongo.js';
-import { findMariadb, startMysql } from '../../support/servers/mysql.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { createReleasedLease } from './create.js';
-import { connect } from './open.js';
+import { readDocument } from '../../docs/documents.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { condaPrograms } from '../../support/conda.ts';
+import { isInstalled } from '../../support/debian.ts';
+import { findMongo, startMongod } from '../../support/servers/mongo.ts';
+import { findMariadb, startMysql } from '../../support/servers/mysql.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { createReleasedLease } from './create.ts';
+import { connect } from './open.ts';
 
 /** A server with the application's table `users`, which is restored after raftbeat's. */
 interface Database {

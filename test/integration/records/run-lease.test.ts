@@ -1,9 +1,9 @@
 import { beforeAll, describe } from 'vitest';
-import { findMongo, startMongod } from '../../support/servers/mongo.js';
-import type { Server } from '../../support/servers/server.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { runLeaseSuite } from '../schedules/run-lease/suite.js';
-import { describeOnKubernetes } from './cluster.js';
+import { findMongo, startMongod } from '../../support/servers/mongo.ts';
+import type { Server } from '../../support/servers/server.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { runLeaseSuite } from '../schedules/run-lease/suite.ts';
+import { describeOnKubernetes } from './cluster.ts';
 
 describeOnKubernetes('with runLeaseMs on Kubernetes,', ({ cluster, account }) => {
   runLeaseSuite({ url: () => account().url, restart: (downMs) => cluster().restart(downMs) });

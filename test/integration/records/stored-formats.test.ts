@@ -5,15 +5,15 @@ import { inMysql } from 'raftbeat/mysql';
 import { inPostgres, Replica, type SharedRecord } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { describe, expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { PatientClock } from '../../support/patient-clock.js';
-import { findMongo, startMongod } from '../../support/servers/mongo.js';
-import { findMariadb, startMysql } from '../../support/servers/mysql.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
-import { fixturesOf, readFixture } from '../../support/stored-fixtures.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { describeOnKubernetes } from './cluster.js';
-import { connect } from './open.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { PatientClock } from '../../support/patient-clock.ts';
+import { findMongo, startMongod } from '../../support/servers/mongo.ts';
+import { findMariadb, startMysql } from '../../support/servers/mysql.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
+import { fixturesOf, readFixture } from '../../support/stored-fixtures.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { describeOnKubernetes } from './cluster.ts';
+import { connect } from './open.ts';
 
 interface Table {
   readonly definition: string;

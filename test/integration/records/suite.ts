@@ -1,20 +1,20 @@
 import { Replica, type SharedRecord } from 'raftbeat/replicas';
 import { recordContract } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { nowMs } from '../../bench/failover/watch.js';
-import { cleanups } from '../../support/cleanups.js';
-import { L } from '../../support/constants.js';
-import { expectToPass } from '../../support/expect-to-pass.js';
-import { HANDOVER_MS } from '../../support/jobs/clusters.js';
-import { jobSuite } from '../../support/jobs/suite.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { withoutVirtualTime } from '../../support/promises.js';
-import { Operations } from '../../support/schedules/operations.js';
-import { World } from '../../support/virtual/time.js';
-import { expectFailover, Fleet } from '../replicas/fleet.js';
-import { checkUnderFaults } from '../schedules/faults.js';
-import { createReleasedLease } from './create.js';
-import { connect, type Records } from './open.js';
+import { nowMs } from '../../bench/failover/watch.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { L } from '../../support/constants.ts';
+import { expectToPass } from '../../support/expect-to-pass.ts';
+import { HANDOVER_MS } from '../../support/jobs/clusters.ts';
+import { jobSuite } from '../../support/jobs/suite.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { withoutVirtualTime } from '../../support/promises.ts';
+import { Operations } from '../../support/schedules/operations.ts';
+import { World } from '../../support/virtual/time.ts';
+import { expectFailover, Fleet } from '../replicas/fleet.ts';
+import { checkUnderFaults } from '../schedules/faults.ts';
+import { createReleasedLease } from './create.ts';
+import { connect, type Records } from './open.ts';
 
 /**
  * A database or Kubernetes API server that stores the replicas' lease. It need not be running until the tests

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { FaultyProxy } from '../replicas/proxy.js';
-import { connect } from './open.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { FaultyProxy } from '../replicas/proxy.ts';
+import { connect } from './open.ts';
 
 export const LARGE = `it's "名" \\ ? 🙂 `.repeat(2_000);
 

@@ -1,8 +1,8 @@
 // Checks that raftbeat can share a database with the application, as docs/postgres.md describes.
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { hasPostgres } from '../../support/servers/postgres.js';
-import { call, dedicated, pooled, poolOn, schemas, sharedServer } from './support.js';
+import { hasPostgres } from '../../support/servers/postgres.ts';
+import { call, dedicated, pooled, poolOn, schemas, sharedServer } from './support.ts';
 
 describe.skipIf(!(await hasPostgres()))("in the application's database,", () => {
   const server = sharedServer();

@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process';
 import { Socket } from 'node:net';
 import pg from 'pg';
 import { describe, expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
-import { hasPostgres } from '../../support/servers/postgres.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.ts';
+import { hasPostgres } from '../../support/servers/postgres.ts';
 import {
   backends,
   call,
@@ -16,7 +16,7 @@ import {
   poolOn,
   proxyTo,
   sharedServer,
-} from './support.js';
+} from './support.ts';
 
 const hasPooler = await hasPgBouncer();
 const within = (timeoutMs: number) => ({ signal: AbortSignal.timeout(timeoutMs), timeoutMs });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.js';
-import { backends, messages, newReplica, poolOn, proxyTo, type WatchedReplica } from './support.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.ts';
+import { backends, messages, newReplica, poolOn, proxyTo, type WatchedReplica } from './support.ts';
 
 const TIMEOUT = 2_000;
 

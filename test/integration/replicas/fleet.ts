@@ -4,11 +4,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ExpectStatic, expect as globalExpect } from 'vitest';
-import { nowMs } from '../../bench/failover/watch.js';
-import { compiled } from '../../support/compiled.js';
-import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
-import { until } from '../../support/runs.js';
-import type { Entry, Settings } from './program.js';
+import { nowMs } from '../../bench/failover/watch.ts';
+import { compiled } from '../../support/compiled.ts';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.ts';
+import { until } from '../../support/runs.ts';
+import type { Entry, Settings } from './program.ts';
 
 /** The election timeout, in ms. */
 export const TIMEOUT = STEADY_TIMEOUT_MS;

@@ -2,11 +2,11 @@ import type pg from 'pg';
 import { schedule } from 'raftbeat/schedule';
 import { recordContract } from 'raftbeat/testing';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { expectToPass } from '../../support/expect-to-pass.js';
-import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
-import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.js';
-import { LARGE, trafficSuite } from '../records/traffic.js';
-import { backends, call, dedicated, newReplica, pooled, poolOn } from './support.js';
+import { expectToPass } from '../../support/expect-to-pass.ts';
+import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.ts';
+import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.ts';
+import { LARGE, trafficSuite } from '../records/traffic.ts';
+import { backends, call, dedicated, newReplica, pooled, poolOn } from './support.ts';
 
 const hasServer = await hasPostgres();
 const hasPooler = await hasPgBouncer();

@@ -4,9 +4,9 @@ import { appendFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
 import { inPostgres, Replica, type SharedRecord } from 'raftbeat/replicas';
-import { nowMs } from '../../bench/failover/watch.js';
-import { endWithParent } from '../../support/parent.js';
-import { connect } from '../records/open.js';
+import { nowMs } from '../../bench/failover/watch.ts';
+import { endWithParent } from '../../support/parent.ts';
+import { connect } from '../records/open.ts';
 
 export interface Settings {
   readonly url: string;

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { hasPostgres } from '../../support/servers/postgres.js';
-import { newReplica, poolOn, sharedServer } from './support.js';
+import { hasPostgres } from '../../support/servers/postgres.ts';
+import { newReplica, poolOn, sharedServer } from './support.ts';
 
 describe.skipIf(!(await hasPostgres()))('under row level security', () => {
   const server = sharedServer();

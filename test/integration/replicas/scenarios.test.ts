@@ -4,15 +4,15 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
-import { nowMs } from '../../bench/failover/watch.js';
-import { PAUSE_MS } from '../../support/patience.js';
-import { hasPm2, PM2, pm2Env } from '../../support/pm2.js';
-import { freeAddresses } from '../../support/ports.js';
-import { runExample, until } from '../../support/runs.js';
-import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.js';
-import { createReleasedLease } from '../records/create.js';
-import { expectFailover, Fleet, PROGRAM, TIMEOUT } from './fleet.js';
-import { FaultyProxy } from './proxy.js';
+import { nowMs } from '../../bench/failover/watch.ts';
+import { PAUSE_MS } from '../../support/patience.ts';
+import { hasPm2, PM2, pm2Env } from '../../support/pm2.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { runExample, until } from '../../support/runs.ts';
+import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.ts';
+import { createReleasedLease } from '../records/create.ts';
+import { expectFailover, Fleet, PROGRAM, TIMEOUT } from './fleet.ts';
+import { FaultyProxy } from './proxy.ts';
 
 const isPm2Installed = await hasPm2();
 

@@ -2,10 +2,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type pg from 'pg';
 import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
-import { hasPostgres } from '../../support/servers/postgres.js';
-import { call, dedicated, newReplica, pooled, poolOn, schemas, sharedServer } from './support.js';
+import { readDocument } from '../../docs/documents.ts';
+import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.ts';
+import { hasPostgres } from '../../support/servers/postgres.ts';
+import { call, dedicated, newReplica, pooled, poolOn, schemas, sharedServer } from './support.ts';
 
 const hasPooler = await hasPgBouncer();
 

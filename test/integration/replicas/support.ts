@@ -9,10 +9,10 @@ import {
   type SharedRecord,
 } from 'raftbeat/replicas';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { type Postgres, startPostgres } from '../../support/servers/postgres.js';
-import { FaultyProxy } from './proxy.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { type Postgres, startPostgres } from '../../support/servers/postgres.ts';
+import { FaultyProxy } from './proxy.ts';
 
 export type WatchedReplica = Replica & { readonly warnings: readonly RaftWarning[] };
 

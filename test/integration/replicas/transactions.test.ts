@@ -1,8 +1,8 @@
 import pg from 'pg';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
-import { hasPostgres } from '../../support/servers/postgres.js';
-import { backends, call, messages, newReplica, pooled, poolOn, schemas, sharedServer } from './support.js';
+import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.ts';
+import { hasPostgres } from '../../support/servers/postgres.ts';
+import { backends, call, messages, newReplica, pooled, poolOn, schemas, sharedServer } from './support.ts';
 
 const hasPooler = await hasPgBouncer();
 

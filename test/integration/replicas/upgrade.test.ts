@@ -1,10 +1,10 @@
 import * as current from 'raftbeat/replicas';
 import { afterAll, describe, expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { runningClock } from '../../support/patient-clock.js';
-import { Previous } from '../../support/previous-release.js';
-import { hasPostgres } from '../../support/servers/postgres.js';
-import { poolOn, schemas, sharedServer } from './support.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { runningClock } from '../../support/patient-clock.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { hasPostgres } from '../../support/servers/postgres.ts';
+import { poolOn, schemas, sharedServer } from './support.ts';
 
 describe.skipIf(!(await hasPostgres()))('replicas of the previous release and of this version', async () => {
   const previous = new Previous();

@@ -1,6 +1,6 @@
 import { fromEnv } from 'raftbeat/env';
 import { Replica } from 'raftbeat/replicas';
-import { connect } from '../records/open.js';
+import { connect } from '../records/open.ts';
 
 /**
  * Starts a replica if DATABASE_URL is set, and otherwise a node with a registry. It prints `ready` once there

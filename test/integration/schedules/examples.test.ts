@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Run, runExample } from '../../support/runs.js';
-import { Fleet, gapsIn } from './fleet.js';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Run, runExample } from '../../support/runs.ts';
+import { Fleet, gapsIn } from './fleet.ts';
 
 const ENV = {
   REPORT_CRON: '* * * * * *',

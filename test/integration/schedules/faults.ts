@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { compiled } from '../../support/compiled.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Run } from '../../support/runs.js';
-import { Fleet, gapsIn } from './fleet.js';
-import type { LogEntry } from './instance.js';
+import { compiled } from '../../support/compiled.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Run } from '../../support/runs.ts';
+import { Fleet, gapsIn } from './fleet.ts';
+import type { LogEntry } from './instance.ts';
 
 const program = await compiled(new URL('instance.ts', import.meta.url));
 

@@ -2,11 +2,11 @@ import * as currentDashboard from 'raftbeat/dashboard';
 import * as currentJobs from 'raftbeat/jobs';
 import * as currentReplicas from 'raftbeat/replicas';
 import { expect, onTestFinished, test } from 'vitest';
-import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
-import { PatientClock } from '../../support/patient-clock.js';
-import { Previous } from '../../support/previous-release.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
-import { connect } from '../records/open.js';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.ts';
+import { PatientClock } from '../../support/patient-clock.ts';
+import { Previous } from '../../support/previous-release.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
+import { connect } from '../records/open.ts';
 
 const MONDAY = Date.parse('2027-01-04T09:00:00Z');
 const NEXT_MONDAY = MONDAY + 7 * 86_400_000;

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { cleanups } from '../../support/cleanups.js';
-import { type Run, until } from '../../support/runs.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { type Run, until } from '../../support/runs.ts';
 
 type Launch = (instance: number, env: NodeJS.ProcessEnv) => Run;
 

@@ -1,9 +1,9 @@
 // Schedules in a record with the size limit of a Kubernetes Lease, on virtual time.
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
-import { MAX_VALUE_BYTES, newLease, withValue } from '../../../src/replicas/kubernetes/lease.js';
-import { A } from '../../support/constants.js';
-import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import { MAX_VALUE_BYTES, newLease, withValue } from '../../../src/replicas/kubernetes/lease.ts';
+import { A } from '../../support/constants.ts';
+import { ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
 
 async function run(count: number, nameLength: number, history: 'full' | 'none') {
   const cluster = new ScheduleCluster([A], { registry: false });

@@ -4,12 +4,12 @@ import { startJobs } from 'raftbeat/jobs';
 import { inPostgres } from 'raftbeat/replicas';
 import { cancelRun, controlSchedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { cancelStateOf } from '../../../src/wire/attempts.js';
-import { readDocument } from '../../docs/documents.js';
-import { cleanups } from '../../support/cleanups.js';
-import { isAlive, Run } from '../../support/runs.js';
-import { attemptsOn } from '../../support/schedules/schedule-cluster.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+import { cancelStateOf } from '../../../src/wire/attempts.ts';
+import { readDocument } from '../../docs/documents.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { isAlive, Run } from '../../support/runs.ts';
+import { attemptsOn } from '../../support/schedules/schedule-cluster.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
 
 const { text } = readDocument('src/docs/operating-schedules.md');
 const [, FIND = '', END = ''] = /\| PostgreSQL \| `(.+?)` \| `(.+?)` \|/.exec(text) ?? [];

@@ -4,7 +4,7 @@ import { appendFileSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { schedule } from 'raftbeat/schedule';
-import { startElector } from './elector.js';
+import { startElector } from './elector.ts';
 
 export interface LogEntry {
   readonly event: 'started' | 'finished' | 'recorded' | NodeJS.Signals;

@@ -1,13 +1,13 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { compiled } from '../../support/compiled.js';
-import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
-import { freeAddresses } from '../../support/ports.js';
-import { Run } from '../../support/runs.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
-import { Fleet } from './fleet.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { compiled } from '../../support/compiled.ts';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { Run } from '../../support/runs.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
+import { Fleet } from './fleet.ts';
 
 const program = await compiled(new URL('long-run.ts', import.meta.url));
 

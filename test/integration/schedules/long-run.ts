@@ -4,8 +4,8 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { schedule } from 'raftbeat/schedule';
-import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
-import { startElector } from './elector.js';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.ts';
+import { startElector } from './elector.ts';
 
 const [directory = '', cron = ''] = process.argv.slice(2);
 const { raft, records, record } = await startElector(STEADY_TIMEOUT_MS);

@@ -1,7 +1,7 @@
 // A 20-minute run without a run lease and a poller share the leader, on virtual time with the default election timeout.
 import { describe, expect, test } from 'vitest';
-import { addPoller } from '../../support/schedules/poller.js';
-import { type Instance, KINDS, type Kind, Service } from '../../support/schedules/service.js';
+import { addPoller } from '../../support/schedules/poller.ts';
+import { type Instance, KINDS, type Kind, Service } from '../../support/schedules/service.ts';
 
 const MINUTE = 60_000;
 const DUE_MS = 40_000;

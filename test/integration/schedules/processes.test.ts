@@ -1,7 +1,7 @@
 import { test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
-import { checkUnderFaults } from './faults.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
+import { checkUnderFaults } from './faults.ts';
 
 test('three nodes lose no scheduled run despite restarts, SIGKILL and SIGSTOP', () => checkUnderFaults(''));
 

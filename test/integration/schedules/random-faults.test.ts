@@ -1,7 +1,7 @@
 import { test } from 'vitest';
-import { seedCount } from '../../support/brief.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { FaultyRun } from '../../support/schedules/faulty-run.js';
+import { seedCount } from '../../support/brief.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { FaultyRun } from '../../support/schedules/faulty-run.ts';
 
 forbidUnhandledRejections();
 

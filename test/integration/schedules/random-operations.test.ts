@@ -1,19 +1,19 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { iso, Reports } from '../../../src/schedule/reporting/reports.js';
-import { Attempt } from '../../../src/schedule/running/attempt.js';
-import { Planner } from '../../../src/schedule/running/planner.js';
-import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.js';
-import { WritesInDoubt } from '../../../src/schedule/running/writes-in-doubt.js';
-import { seedCount } from '../../support/brief.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { Cancels } from '../../support/schedules/cancels.js';
-import { LongRuns } from '../../support/schedules/long-runs.js';
-import { DefaultOperations, Operations } from '../../support/schedules/operations.js';
-import { AimedOutages } from '../../support/schedules/outages.js';
-import { START } from '../../support/schedules/schedule-cluster.js';
-import { KINDS } from '../../support/schedules/service.js';
-import { planted, wrong } from '../../verification/seeded-bugs/wrong.js';
+import { iso, Reports } from '../../../src/schedule/reporting/reports.ts';
+import { Attempt } from '../../../src/schedule/running/attempt.ts';
+import { Planner } from '../../../src/schedule/running/planner.ts';
+import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.ts';
+import { WritesInDoubt } from '../../../src/schedule/running/writes-in-doubt.ts';
+import { seedCount } from '../../support/brief.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { Cancels } from '../../support/schedules/cancels.ts';
+import { LongRuns } from '../../support/schedules/long-runs.ts';
+import { DefaultOperations, Operations } from '../../support/schedules/operations.ts';
+import { AimedOutages } from '../../support/schedules/outages.ts';
+import { START } from '../../support/schedules/schedule-cluster.ts';
+import { KINDS } from '../../support/schedules/service.ts';
+import { planted, wrong } from '../../verification/seeded-bugs/wrong.ts';
 
 forbidUnhandledRejections();
 

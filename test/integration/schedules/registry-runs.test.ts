@@ -1,15 +1,15 @@
 import { describe, expect, test } from 'vitest';
-import { RaftNode } from '../../../src/node/node.js';
-import { WaitingNode } from '../../../src/node/waiting-node.js';
-import { LeasedRuns } from '../../../src/runtime/jobs/leased-runs.js';
-import { RunLease } from '../../../src/schedule/running/run-lease.js';
-import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.js';
-import { seedCount } from '../../support/brief.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { RegistryOperations } from '../../support/schedules/operations.js';
-import { AimedOutages } from '../../support/schedules/outages.js';
-import { CLUSTERS, RegistryRuns } from '../../support/schedules/registry-runs.js';
-import { planted, wrong } from '../../verification/seeded-bugs/wrong.js';
+import { RaftNode } from '../../../src/node/node.ts';
+import { WaitingNode } from '../../../src/node/waiting-node.ts';
+import { LeasedRuns } from '../../../src/runtime/jobs/leased-runs.ts';
+import { RunLease } from '../../../src/schedule/running/run-lease.ts';
+import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.ts';
+import { seedCount } from '../../support/brief.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { RegistryOperations } from '../../support/schedules/operations.ts';
+import { AimedOutages } from '../../support/schedules/outages.ts';
+import { CLUSTERS, RegistryRuns } from '../../support/schedules/registry-runs.ts';
+import { planted, wrong } from '../../verification/seeded-bugs/wrong.ts';
 
 forbidUnhandledRejections();
 

@@ -1,7 +1,7 @@
 import { Cron } from 'croner';
 import { expect, test, vi } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
-import { EVERY_SECOND, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
+import { EVERY_SECOND, wallMs } from '../../support/schedules/schedule-cluster.ts';
 
 test('`Calendar` instances share a cache of computed run times, which holds at most 10,000 entries', () => {
   const create = () => new Calendar(EVERY_SECOND, 'UTC');

@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { transformSync } from 'esbuild';
-import { CallLimit } from '../../../src/runtime/call-limit.js';
-import type { Workspace } from '../../docs/workspace.js';
-import { freeAddresses } from '../../support/ports.js';
-import { type Run, until } from '../../support/runs.js';
-import type { Program } from './programs.js';
-import type { Event } from './stand-ins/job.js';
+import { CallLimit } from '../../../src/runtime/call-limit.ts';
+import type { Workspace } from '../../docs/workspace.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { type Run, until } from '../../support/runs.ts';
+import type { Program } from './programs.ts';
+import type { Event } from './stand-ins/job.ts';
 
 const STAND_INS = new URL('stand-ins/', import.meta.url);
 

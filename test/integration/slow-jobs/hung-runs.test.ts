@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import { describe, test } from 'vitest';
-import { ROOT, recipesOf } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { until } from '../../support/runs.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+import { ROOT, recipesOf } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { until } from '../../support/runs.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
 
 const read = (name: string): string => readFileSync(join(ROOT, 'examples/postgres', name), 'utf8');
 

@@ -1,7 +1,7 @@
 // The programs that people copy, and what their pages promise.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fragmentOf, ROOT, recipesOf } from '../../docs/documents.js';
+import { fragmentOf, ROOT, recipesOf } from '../../docs/documents.ts';
 
 export type ServerName = 'postgres' | 'mysql' | 'mongodb' | 'kubernetes' | 'redis';
 

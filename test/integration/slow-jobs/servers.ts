@@ -1,11 +1,11 @@
-import { isInstalled } from '../../support/debian.js';
-import { findKubernetes, Kubernetes } from '../../support/servers/kubernetes.js';
-import { findMongo, startMongod } from '../../support/servers/mongo.js';
-import { findMariadb, startMysql } from '../../support/servers/mysql.js';
-import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
-import { REDIS, Server } from '../../support/servers/server.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import type { ServerName } from './programs.js';
+import { isInstalled } from '../../support/debian.ts';
+import { findKubernetes, Kubernetes } from '../../support/servers/kubernetes.ts';
+import { findMongo, startMongod } from '../../support/servers/mongo.ts';
+import { findMariadb, startMysql } from '../../support/servers/mysql.ts';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
+import { REDIS, Server } from '../../support/servers/server.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import type { ServerName } from './programs.ts';
 
 export interface Started {
   /** The variables with which a program finds the server. */

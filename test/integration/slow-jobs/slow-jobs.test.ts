@@ -2,12 +2,12 @@
 // test takes two minutes, mostly waiting. They therefore all run at once.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, type ExpectStatic, test, vi } from 'vitest';
-import { DOCUMENTS } from '../../docs/documents.js';
-import { Workspace } from '../../docs/workspace.js';
-import { until } from '../../support/runs.js';
-import { Fleet, type Observed } from './fleet.js';
-import { PROGRAMS, type Program } from './programs.js';
-import { START, type Started } from './servers.js';
+import { DOCUMENTS } from '../../docs/documents.ts';
+import { Workspace } from '../../docs/workspace.ts';
+import { until } from '../../support/runs.ts';
+import { Fleet, type Observed } from './fleet.ts';
+import { PROGRAMS, type Program } from './programs.ts';
+import { START, type Started } from './servers.ts';
 
 /** Without a run lease, a new leader would have retried the run within this time. */
 const RETRY_MS = 3_000;

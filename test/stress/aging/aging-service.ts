@@ -2,9 +2,9 @@ import { getEventListeners } from 'node:events';
 import { queryObjects } from 'node:v8';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
-import { C } from '../../support/constants.js';
-import { type Instance, type Kind, Service } from '../../support/schedules/service.js';
-import { dataHeapBytes, disableSourceMaps } from './data-heap.js';
+import { C } from '../../support/constants.ts';
+import { type Instance, type Kind, Service } from '../../support/schedules/service.ts';
+import { dataHeapBytes, disableSourceMaps } from './data-heap.ts';
 
 export type Fault = 'resign' | 'pause' | 'partition';
 

@@ -1,9 +1,9 @@
 // These tests must not run concurrently, because they measure the heap of their process.
 import { describe, expect, test } from 'vitest';
-import { IS_BRIEF } from '../../support/brief.js';
-import { KINDS } from '../../support/schedules/service.js';
-import { exceededLimits, formatAging } from './figures.js';
-import { ageByDailyRuns, ageByLeaderChanges } from './scenarios.js';
+import { IS_BRIEF } from '../../support/brief.ts';
+import { KINDS } from '../../support/schedules/service.ts';
+import { exceededLimits, formatAging } from './figures.ts';
+import { ageByDailyRuns, ageByLeaderChanges } from './scenarios.ts';
 
 const CHANGES = IS_BRIEF ? 100 : 10_000;
 const DAYS = IS_BRIEF ? 7 : 365;

@@ -1,8 +1,8 @@
 // Measures the heap without the parts that grow although nothing leaks.
 import { getHeapCodeStatistics } from 'node:v8';
-import { cleanups } from '../../support/cleanups.js';
-import { heapBytes } from '../../support/heap.js';
-import { settle } from '../../support/promises.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { heapBytes } from '../../support/heap.ts';
+import { settle } from '../../support/promises.ts';
 
 /** Returns the bytes in use, except for compiled code, which grows by a megabyte while V8 optimizes. */
 export async function dataHeapBytes(): Promise<number> {

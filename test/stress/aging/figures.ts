@@ -1,4 +1,4 @@
-import type { AgingService, Fault, Usage } from './aging-service.js';
+import type { AgingService, Fault, Usage } from './aging-service.ts';
 
 /** Virtual times until the job runs again, in election timeouts. */
 export interface Speed {

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import type { RaftNode } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { DAY } from '../../support/schedules/schedule-cluster.js';
-import type { Instance, Service } from '../../support/schedules/service.js';
-import { exceededLimits, type Figures, formatAging } from './figures.js';
-import { ageByLeaderChanges } from './scenarios.js';
+import { DAY } from '../../support/schedules/schedule-cluster.ts';
+import type { Instance, Service } from '../../support/schedules/service.ts';
+import { exceededLimits, type Figures, formatAging } from './figures.ts';
+import { ageByLeaderChanges } from './scenarios.ts';
 
 /** Too few for a deploy, which would replace an instance and remove its defect. */
 const CHANGES = 24;

@@ -1,9 +1,9 @@
 import type { Clock } from 'raftbeat';
-import { L } from '../../support/constants.js';
-import { DAY, HOUR } from '../../support/schedules/schedule-cluster.js';
-import type { Kind, Service } from '../../support/schedules/service.js';
-import { AgingService, type Fault } from './aging-service.js';
-import { type Aging, type Figures, measureSpeed } from './figures.js';
+import { L } from '../../support/constants.ts';
+import { DAY, HOUR } from '../../support/schedules/schedule-cluster.ts';
+import type { Kind, Service } from '../../support/schedules/service.ts';
+import { AgingService, type Fault } from './aging-service.ts';
+import { type Aging, type Figures, measureSpeed } from './figures.ts';
 
 export interface AgingResult extends Aging {
   /** The scheduled runs that succeeded between the two measurements. */

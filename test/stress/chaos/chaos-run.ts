@@ -2,17 +2,17 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { endWithParent } from '../../support/parent.js';
-import { Worker } from '../../support/worker.js';
-import { ChaosCluster } from './cluster.js';
-import { CommandError, run } from './commands.js';
-import { FAULTS, type FaultContext } from './faults.js';
-import type { ForgerCalls } from './forger.js';
-import { Host } from './host.js';
-import { Ledger, type LedgerWrite } from './ledger.js';
-import { Network } from './network.js';
-import { type ForgerSettings, LEADER_TIMEOUT_MS, type TransportName } from './settings.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { endWithParent } from '../../support/parent.ts';
+import { Worker } from '../../support/worker.ts';
+import { ChaosCluster } from './cluster.ts';
+import { CommandError, run } from './commands.ts';
+import { FAULTS, type FaultContext } from './faults.ts';
+import type { ForgerCalls } from './forger.ts';
+import { Host } from './host.ts';
+import { Ledger, type LedgerWrite } from './ledger.ts';
+import { Network } from './network.ts';
+import { type ForgerSettings, LEADER_TIMEOUT_MS, type TransportName } from './settings.ts';
 
 const SIZE = 5;
 const SECRET = 'the secret of all members';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { canRunChaos, runChaos } from './launch.js';
-import { assertNoViolations } from './summary.js';
+import { canRunChaos, runChaos } from './launch.ts';
+import { assertNoViolations } from './summary.ts';
 
 const MS = 60_000;
 

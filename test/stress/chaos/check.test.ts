@@ -2,9 +2,9 @@ import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import type { ChaosReport } from './chaos-run.js';
-import { check } from './check.js';
-import { type Entry, Journal, type Line, readLines } from './records.js';
+import type { ChaosReport } from './chaos-run.ts';
+import { check } from './check.ts';
+import { type Entry, Journal, type Line, readLines } from './records.ts';
 
 const EMPTY_REPORT: ChaosReport = {
   rounds: [],

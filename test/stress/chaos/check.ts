@@ -1,7 +1,7 @@
 import { checkLinearizable, type RegistryOperation } from 'raftbeat/testing';
-import type { ChaosReport } from './chaos-run.js';
-import type { Line } from './records.js';
-import { FORGED_TERM, LEADER_TIMEOUT_MS } from './settings.js';
+import type { ChaosReport } from './chaos-run.ts';
+import type { Line } from './records.ts';
+import { FORGED_TERM, LEADER_TIMEOUT_MS } from './settings.ts';
 
 /** The time limit for agreeing on a leader after the faults end (guarantee L1). */
 const RECOVERY_BOUND_MS = 10 * LEADER_TIMEOUT_MS;

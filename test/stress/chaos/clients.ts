@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RaftError, RaftNode } from 'raftbeat';
 import type { RegistryOperation } from 'raftbeat/testing';
-import { type Journal, nowUs, type RegistryCall } from './records.js';
-import { FORGED_KEY } from './settings.js';
+import { type Journal, nowUs, type RegistryCall } from './records.ts';
+import { FORGED_KEY } from './settings.ts';
 
 const CLIENTS = 2;
 const PAUSE_MS = 60;

@@ -1,6 +1,6 @@
-import type { Host } from './host.js';
-import { LEADER_TIMEOUT_MS } from './settings.js';
-import { until } from './until.js';
+import type { Host } from './host.ts';
+import { LEADER_TIMEOUT_MS } from './settings.ts';
+import { until } from './until.ts';
 
 /** Observes the whole cluster of a chaos test by querying each host's process. */
 export class ChaosCluster {

@@ -1,6 +1,6 @@
-import type { Patch } from '../../support/bundled.js';
-import type { ChaosOptions } from './launch.js';
-import type { TransportName } from './settings.js';
+import type { Patch } from '../../support/bundled.ts';
+import type { ChaosOptions } from './launch.ts';
+import type { TransportName } from './settings.ts';
 
 const FILES = 'stores/file/files.ts';
 

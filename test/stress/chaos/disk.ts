@@ -1,6 +1,6 @@
 import { access, mkdir, readdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { run } from './commands.js';
+import { run } from './commands.ts';
 
 const SIZE = '16M';
 /** A file that fills the rest of the disk. */

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import type { SimRandom } from '../../../src/testing/sim/random.js';
-import type { ChaosCluster } from './cluster.js';
-import type { Host } from './host.js';
-import type { Network } from './network.js';
-import { LEADER_TIMEOUT_MS } from './settings.js';
+import type { SimRandom } from '../../../src/testing/sim/random.ts';
+import type { ChaosCluster } from './cluster.ts';
+import type { Host } from './host.ts';
+import type { Network } from './network.ts';
+import { LEADER_TIMEOUT_MS } from './settings.ts';
 
 /** The cluster, network and random number generator that are used to inject faults. */
 export interface FaultContext {

@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
-import type { SeededBug } from './defects.js';
-import { runChaos } from './launch.js';
+import type { SeededBug } from './defects.ts';
+import { runChaos } from './launch.ts';
 
 /** The duration of one run. It is short, because violations are detected only when a run ends. */
 const RUN_MS = 30_000;

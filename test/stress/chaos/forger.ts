@@ -3,11 +3,11 @@
  * secret.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { RaftRequest } from '../../../src/core/messages.js';
-import { serve } from '../../support/worker.js';
-import { forged } from '../security/forged.js';
-import { addressOf, FORGED_KEY, FORGED_TERM, type ForgerSettings, ipOf } from './settings.js';
-import { transportOf } from './transport.js';
+import type { RaftRequest } from '../../../src/core/messages.ts';
+import { serve } from '../../support/worker.ts';
+import { forged } from '../security/forged.ts';
+import { addressOf, FORGED_KEY, FORGED_TERM, type ForgerSettings, ipOf } from './settings.ts';
+import { transportOf } from './transport.ts';
 
 const INTERVAL_MS = 40;
 const TIMEOUT_MS = 1_000;

@@ -2,12 +2,12 @@ import { closeSync, openSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Worker } from '../../support/worker.js';
-import { Disk } from './disk.js';
-import type { MemberCalls } from './member.js';
-import type { Network } from './network.js';
-import { ipOf, type MemberSettings } from './settings.js';
-import { until } from './until.js';
+import { Worker } from '../../support/worker.ts';
+import { Disk } from './disk.ts';
+import type { MemberCalls } from './member.ts';
+import type { Network } from './network.ts';
+import { ipOf, type MemberSettings } from './settings.ts';
+import { until } from './until.ts';
 
 /** The supervisor's restart delay. */
 const RESTART_MS = 300;

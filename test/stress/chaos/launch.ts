@@ -4,16 +4,16 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Patch } from '../../support/bundled.js';
-import { areInstalled } from '../../support/debian.js';
-import { reportSkip } from '../../support/skips.js';
-import type { ChaosReport, DriverSettings } from './chaos-run.js';
-import { check, type Findings, type Journals } from './check.js';
-import { run } from './commands.js';
-import { FAULTS } from './faults.js';
-import { buildPrograms } from './programs.js';
-import { readLines } from './records.js';
-import type { TransportName } from './settings.js';
+import type { Patch } from '../../support/bundled.ts';
+import { areInstalled } from '../../support/debian.ts';
+import { reportSkip } from '../../support/skips.ts';
+import type { ChaosReport, DriverSettings } from './chaos-run.ts';
+import { check, type Findings, type Journals } from './check.ts';
+import { run } from './commands.ts';
+import { FAULTS } from './faults.ts';
+import { buildPrograms } from './programs.ts';
+import { readLines } from './records.ts';
+import type { TransportName } from './settings.ts';
 
 /**
  * The directory for each run's files. It is inside node_modules, so that the programs can resolve their

@@ -1,5 +1,5 @@
 import type { RaftNode } from 'raftbeat';
-import { type Journal, nowUs } from './records.js';
+import { type Journal, nowUs } from './records.ts';
 
 const INTERVAL_MS = 2;
 

@@ -4,21 +4,21 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type RaftError, RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
-import { serve } from '../../support/worker.js';
-import { useRegistry } from './clients.js';
-import { logLeadership } from './leadership-log.js';
-import { writeToLedger } from './ledger-client.js';
-import { withMessageLog } from './message-log.js';
-import { Journal } from './records.js';
+import { serve } from '../../support/worker.ts';
+import { useRegistry } from './clients.ts';
+import { logLeadership } from './leadership-log.ts';
+import { writeToLedger } from './ledger-client.ts';
+import { withMessageLog } from './message-log.ts';
+import { Journal } from './records.ts';
 import {
   addressOf,
   ipOf,
   LEADER_TIMEOUT_MS,
   type MemberSettings,
   STORE_FAILURE_EXIT_CODE,
-} from './settings.js';
-import { breakableSyncs } from './syncs.js';
-import { transportOf } from './transport.js';
+} from './settings.ts';
+import { breakableSyncs } from './syncs.ts';
+import { transportOf } from './transport.ts';
 
 const settings: MemberSettings = JSON.parse(process.argv[2] ?? '');
 const ip = ipOf(settings.host);

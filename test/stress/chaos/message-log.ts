@@ -1,5 +1,5 @@
 import type { Transport } from 'raftbeat';
-import type { Journal } from './records.js';
+import type { Journal } from './records.ts';
 
 /** The message fields that are written to the journal. */
 interface LoggedFields {

@@ -1,7 +1,7 @@
 import { mkdir } from 'node:fs/promises';
 import { connect } from 'node:net';
-import { feed, run } from './commands.js';
-import { until } from './until.js';
+import { feed, run } from './commands.ts';
+import { until } from './until.ts';
 
 /** The conditions on a host's link, in both directions. */
 export interface LinkConditions {

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { buildProgram, type Patch } from '../../support/bundled.js';
+import { buildProgram, type Patch } from '../../support/bundled.ts';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 

@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
-import { type ChaosResult, runChaos } from './launch.js';
+import { type ChaosResult, runChaos } from './launch.ts';
 
 /** Named runs with a fixed seed and conditions. */
 export const REGRESSIONS: ReadonlyMap<string, () => Promise<ChaosResult>> = new Map([

@@ -3,13 +3,13 @@
 //   npm run chaos -- --defects [--minutes N] [--only TEXT]   must detect each seeded bug within N minutes
 //   npm run chaos -- --regression NAME
 import { parseArgs } from 'node:util';
-import { ignoreShellSettings } from '../../support/shell-settings.js';
-import { DEFECTS } from './defects.js';
-import { findDefect } from './find-defect.js';
-import { canRunChaos, runChaos } from './launch.js';
-import { REGRESSIONS } from './regressions.js';
-import type { TransportName } from './settings.js';
-import { summary } from './summary.js';
+import { ignoreShellSettings } from '../../support/shell-settings.ts';
+import { DEFECTS } from './defects.ts';
+import { findDefect } from './find-defect.ts';
+import { canRunChaos, runChaos } from './launch.ts';
+import { REGRESSIONS } from './regressions.ts';
+import type { TransportName } from './settings.ts';
+import { summary } from './summary.ts';
 
 ignoreShellSettings();
 

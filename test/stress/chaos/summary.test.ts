@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { ChaosResult } from './launch.js';
-import { assertNoViolations, summary } from './summary.js';
+import type { ChaosResult } from './launch.ts';
+import { assertNoViolations, summary } from './summary.ts';
 
 const SPLIT_BRAIN = 'S1: a and b both led in term 1';
 const LOWER_TERM = 'S3: a reported term 4 after term 5';

@@ -1,5 +1,5 @@
-import { leaderships } from './check.js';
-import type { ChaosResult } from './launch.js';
+import { leaderships } from './check.ts';
+import type { ChaosResult } from './launch.ts';
 
 /** How many violations to print. */
 const MAX_PRINTED_VIOLATIONS = 20;

@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { beforeEach, expect, test } from 'vitest';
-import { advance, BusEndpoint, fakeBusTime, SECRET } from '../../support/transports/bus.js';
-import { Topic } from '../../support/transports/topic.js';
-import { anyJson, FUZZ, prototypes } from './hostile.js';
+import { advance, BusEndpoint, fakeBusTime, SECRET } from '../../support/transports/bus.ts';
+import { Topic } from '../../support/transports/topic.ts';
+import { anyJson, FUZZ, prototypes } from './hostile.ts';
 
 beforeEach(fakeBusTime);
 

@@ -1,9 +1,9 @@
 import * as fc from 'fast-check';
 import { RaftController, RaftCore, RaftPeerSet, type RaftReply, type StoredState } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { H, IN_USE, L, peer, TIMING } from '../../support/core/cluster.js';
-import { arbitraryRequest } from '../../support/messages.js';
-import { anyJson, FUZZ, prototypes } from './hostile.js';
+import { H, IN_USE, L, peer, TIMING } from '../../support/core/cluster.ts';
+import { arbitraryRequest } from '../../support/messages.ts';
+import { anyJson, FUZZ, prototypes } from './hostile.ts';
 
 /**
  * The roles in which a node is tested. Its cluster consists of `a:1`, `b:1` and `c:1`, and the generated

@@ -8,10 +8,10 @@ import {
   decodeRequest,
   decodeVote,
   decodeVoteReply,
-} from '../../../src/wire/decode.js';
-import { decodeBeatsReply } from '../../../src/wire/groups.js';
-import { arbitraryRequest } from '../../support/messages.js';
-import { anyJson, FUZZ, prototypes } from './hostile.js';
+} from '../../../src/wire/decode.ts';
+import { decodeBeatsReply } from '../../../src/wire/groups.ts';
+import { arbitraryRequest } from '../../support/messages.ts';
+import { anyJson, FUZZ, prototypes } from './hostile.ts';
 
 type Decode = (raw: unknown) => unknown;
 

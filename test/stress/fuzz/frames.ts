@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
-import { FRAME_BYTES } from '../../../src/transports/websocket/link.js';
-import { hostile, mutated } from './hostile.js';
+import { FRAME_BYTES } from '../../../src/transports/websocket/link.ts';
+import { hostile, mutated } from './hostile.ts';
 
 export const BODY_LIMIT = 8_192;
 

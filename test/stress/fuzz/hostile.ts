@@ -1,5 +1,5 @@
 import * as fc from 'fast-check';
-import { arbitraryRequest, SEED } from '../../support/messages.js';
+import { arbitraryRequest, SEED } from '../../support/messages.ts';
 
 /** The number of runs per property. For a long test, set `FUZZ_RUNS=100000`. */
 export const RUNS = Number(process.env['FUZZ_RUNS'] ?? 200);

@@ -1,13 +1,13 @@
 import * as fc from 'fast-check';
 import { HttpTransport } from 'raftbeat/http';
 import { afterEach, describe, expect, test } from 'vitest';
-import { AUTH_HEADER, HttpAuth, signableRead } from '../../../src/transports/http/auth.js';
-import { heapBytes } from '../../support/heap.js';
-import { freeAddress } from '../../support/ports.js';
-import { startNodeUnderTest } from '../security/node-under-test.js';
-import { anyJson, FUZZ, prototypes } from './hostile.js';
-import { exchange, post, type RawResponse, responses } from './raw.js';
-import { type Attack, attack, BODY_LIMIT, pieces, TYPE } from './requests.js';
+import { AUTH_HEADER, HttpAuth, signableRead } from '../../../src/transports/http/auth.ts';
+import { heapBytes } from '../../support/heap.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { startNodeUnderTest } from '../security/node-under-test.ts';
+import { anyJson, FUZZ, prototypes } from './hostile.ts';
+import { exchange, post, type RawResponse, responses } from './raw.ts';
+import { type Attack, attack, BODY_LIMIT, pieces, TYPE } from './requests.ts';
 
 const SECRET = 'a secret of some length';
 /**

@@ -2,19 +2,19 @@ import { gzipSync } from 'node:zlib';
 import * as fc from 'fast-check';
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { urlProofJson } from '../../../src/transports/nacos/json.js';
-import { readReply } from '../../../src/transports/nacos/replies.js';
-import { type NacosIncoming, readRequest, writeRequest } from '../../../src/transports/nacos/requests.js';
+import { urlProofJson } from '../../../src/transports/nacos/json.ts';
+import { readReply } from '../../../src/transports/nacos/replies.ts';
+import { type NacosIncoming, readRequest, writeRequest } from '../../../src/transports/nacos/requests.ts';
 import {
   decodeBeatReply,
   decodePeerReply,
   decodeRequest,
   decodeVoteReply,
-} from '../../../src/wire/decode.js';
-import { decodeDoneReply, decodeNacosDatumsReply } from '../../../src/wire/nacos.js';
-import { parseJson } from '../../../src/wire/parse-json.js';
-import { BASE, endOf, requestOf, SAMPLE, urlDecode } from '../../support/transports/nacos.js';
-import { anyJson, FUZZ, hostile, prototypes } from './hostile.js';
+} from '../../../src/wire/decode.ts';
+import { decodeDoneReply, decodeNacosDatumsReply } from '../../../src/wire/nacos.ts';
+import { parseJson } from '../../../src/wire/parse-json.ts';
+import { BASE, endOf, requestOf, SAMPLE, urlDecode } from '../../support/transports/nacos.ts';
+import { anyJson, FUZZ, hostile, prototypes } from './hostile.ts';
 
 const LIMIT = 10_000;
 const ENDPOINTS = ['vote', 'beat', 'peer', 'leader', 'state', 'datum', 'datum/commit', 'nothing'];

@@ -1,8 +1,8 @@
 import { gzipSync } from 'node:zlib';
 import * as fc from 'fast-check';
-import { arbitraryRequest } from '../../support/messages.js';
-import { anyJson } from './hostile.js';
-import { post } from './raw.js';
+import { arbitraryRequest } from '../../support/messages.ts';
+import { anyJson } from './hostile.ts';
+import { post } from './raw.ts';
 
 export const TYPE = 'application/vnd.raftbeat+json';
 export const BODY_LIMIT = 8_192;

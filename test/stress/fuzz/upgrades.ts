@@ -1,5 +1,5 @@
 import * as fc from 'fast-check';
-import { AUTH_HEADER, HttpAuth } from '../../../src/transports/http/auth.js';
+import { AUTH_HEADER, HttpAuth } from '../../../src/transports/http/auth.ts';
 
 export const SECRET = 'a secret of some length';
 

@@ -1,14 +1,14 @@
 import * as http from 'node:http';
 import * as fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
-import { HttpAuth } from '../../../src/transports/http/auth.js';
-import { Handshake } from '../../../src/transports/websocket/handshake.js';
-import { MessageSigner } from '../../../src/transports/websocket/message-signer.js';
-import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
-import { cleanups, listening, PEER, SNAPSHOT } from '../../support/transports/http.js';
-import { introduction, peer } from '../../support/transports/websocket.js';
-import { BODY_LIMIT, message, type Piece, piece, requestIn } from './frames.js';
-import { FUZZ, prototypes } from './hostile.js';
+import { HttpAuth } from '../../../src/transports/http/auth.ts';
+import { Handshake } from '../../../src/transports/websocket/handshake.ts';
+import { MessageSigner } from '../../../src/transports/websocket/message-signer.ts';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.ts';
+import { cleanups, listening, PEER, SNAPSHOT } from '../../support/transports/http.ts';
+import { introduction, peer } from '../../support/transports/websocket.ts';
+import { BODY_LIMIT, message, type Piece, piece, requestIn } from './frames.ts';
+import { FUZZ, prototypes } from './hostile.ts';
 import {
   closeFrameIn,
   cutAt,
@@ -17,8 +17,8 @@ import {
   rawConnection,
   statusIn,
   textsIn,
-} from './raw-link.js';
-import { formatUpgrade, isValid, SECRET, upgrade } from './upgrades.js';
+} from './raw-link.ts';
+import { formatUpgrade, isValid, SECRET, upgrade } from './upgrades.ts';
 
 const uncaught: unknown[] = [];
 const onUncaught = (error: unknown): void => {

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { WebSocket } from 'ws';
-import { post } from '../fuzz/raw.js';
-import { long, nameOf } from './long.js';
+import { post } from '../fuzz/raw.ts';
+import { long, nameOf } from './long.ts';
 
 /** A resource exhaustion case: input that is cheap to send and expensive to process. */
 export interface CostlyInput {

@@ -6,7 +6,7 @@ import {
   type StoredState,
   type Transport,
 } from 'raftbeat';
-import { cleanups } from '../../support/transports/http.js';
+import { cleanups } from '../../support/transports/http.ts';
 
 /** The other members, which are never started. */
 export const OTHERS = ['m:1', 'n:1'] as const;

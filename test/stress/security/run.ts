@@ -3,9 +3,9 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { parseArgs } from 'node:util';
-import { ignoreShellSettings } from '../../support/shell-settings.js';
-import { COSTLY_INPUTS, type CostlyInput } from './costly.js';
-import type { Cost } from './target.js';
+import { ignoreShellSettings } from '../../support/shell-settings.ts';
+import { COSTLY_INPUTS, type CostlyInput } from './costly.ts';
+import type { Cost } from './target.ts';
 
 ignoreShellSettings();
 

@@ -1,15 +1,15 @@
 import { connect } from 'node:net';
 import type { RaftRequest } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import type { Receive, Transport } from '../../../src/runtime/transport.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { answerPeer, cleanups, dial, PEER, received, SNAPSHOT } from '../../support/transports/http.js';
-import { proxyTo } from '../../support/transports/proxy.js';
-import { prototypes } from '../fuzz/hostile.js';
-import { forged, forgedForNacos } from './forged.js';
-import { withInvalidValues } from './invalid-values.js';
-import { OTHERS, startNodeUnderTest } from './node-under-test.js';
-import { SETUPS, type Setup, type TransportFactory } from './setups.js';
+import type { Receive, Transport } from '../../../src/runtime/transport.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { answerPeer, cleanups, dial, PEER, received, SNAPSHOT } from '../../support/transports/http.ts';
+import { proxyTo } from '../../support/transports/proxy.ts';
+import { prototypes } from '../fuzz/hostile.ts';
+import { forged, forgedForNacos } from './forged.ts';
+import { withInvalidValues } from './invalid-values.ts';
+import { OTHERS, startNodeUnderTest } from './node-under-test.ts';
+import { SETUPS, type Setup, type TransportFactory } from './setups.ts';
 
 const TERM = 1_000_000;
 const KEY = 'com.alibaba.nacos.naming.domains.meta.forged';

@@ -3,11 +3,11 @@ import { ClusterHub, ClusterTransport } from 'raftbeat/cluster';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { NacosTransport } from 'raftbeat/nacos';
 import { WebSocketTransport } from 'raftbeat/websocket';
-import type { Transport } from '../../../src/runtime/transport.js';
-import { freeAddress } from '../../support/ports.js';
-import { MEDIUMS, type Medium } from '../../support/servers/brokers.js';
-import { Server } from '../../support/servers/server.js';
-import { cleanups, member, pem, SECRET } from '../../support/transports/http.js';
+import type { Transport } from '../../../src/runtime/transport.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { MEDIUMS, type Medium } from '../../support/servers/brokers.ts';
+import { Server } from '../../support/servers/server.ts';
+import { cleanups, member, pem, SECRET } from '../../support/transports/http.ts';
 
 /** A transport together with an authentication method. */
 export interface Setup {

@@ -6,8 +6,8 @@ import { RaftHost } from 'raftbeat/host';
 import { HttpTransport } from 'raftbeat/http';
 import { NacosTransport } from 'raftbeat/nacos';
 import { WebSocketTransport } from 'raftbeat/websocket';
-import { endWithParent } from '../../support/parent.js';
-import { freeAddress } from '../../support/ports.js';
+import { endWithParent } from '../../support/parent.ts';
+import { freeAddress } from '../../support/ports.ts';
 
 export interface Cost {
   /**

@@ -1,11 +1,11 @@
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { freeAddresses } from '../../support/ports.js';
-import { Worker } from '../../support/worker.js';
-import type { TransportName } from '../chaos/settings.js';
-import { until } from '../chaos/until.js';
-import type { MemberCalls, ResourceUsage } from './member.js';
+import { freeAddresses } from '../../support/ports.ts';
+import { Worker } from '../../support/worker.ts';
+import type { TransportName } from '../chaos/settings.ts';
+import { until } from '../chaos/until.ts';
+import type { MemberCalls, ResourceUsage } from './member.ts';
 
 /**
  * Turns off V8's compilers. Otherwise V8 keeps optimizing rarely used functions for hours, and the generated

@@ -3,9 +3,9 @@ import { readdirSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
-import { serve } from '../../support/worker.js';
-import { transportOf } from '../chaos/transport.js';
-import { Load } from './load.js';
+import { serve } from '../../support/worker.ts';
+import { transportOf } from '../chaos/transport.ts';
+import { Load } from './load.ts';
 
 /**
  * The size limit of the history and the log file. It is small, so that these bounded buffers fill early and

@@ -3,9 +3,9 @@
 // `--minutes 0` only checks that the command works. It ends while the heap is still warming up, so it judges no trend.
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { ignoreShellSettings } from '../../support/shell-settings.js';
-import { rises } from './slope.js';
-import { type SoakResult, soak } from './soak.js';
+import { ignoreShellSettings } from '../../support/shell-settings.ts';
+import { rises } from './slope.ts';
+import { type SoakResult, soak } from './soak.ts';
 
 ignoreShellSettings();
 

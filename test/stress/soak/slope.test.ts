@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { type Point, rises, slopeOf } from './slope.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { type Point, rises, slopeOf } from './slope.ts';
 
 const MINUTE_MS = 60_000;
 

@@ -1,6 +1,6 @@
 import { test } from 'vitest';
-import type { Size } from './cluster.js';
-import { soak } from './soak.js';
+import type { Size } from './cluster.ts';
+import { soak } from './soak.ts';
 
 /**
  * The most that an idle leader may hold. Five samples are too few for a trend, so this test finds only what leaks

@@ -1,10 +1,10 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { buildProgram } from '../../support/bundled.js';
-import type { TransportName } from '../chaos/settings.js';
-import { type Size, SoakCluster } from './cluster.js';
-import { type Point, type Slope, slopeOf } from './slope.js';
+import { buildProgram } from '../../support/bundled.ts';
+import type { TransportName } from '../chaos/settings.ts';
+import { type Size, SoakCluster } from './cluster.ts';
+import { type Point, type Slope, slopeOf } from './slope.ts';
 
 /**
  * The directory for each run's files. It is inside node_modules, so that the program can resolve its

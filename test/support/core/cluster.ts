@@ -9,14 +9,14 @@ import {
   type RaftRequest,
   type StoredState,
 } from 'raftbeat';
-import { NO_DATA, type StoredData } from '../../../src/core/registry/datum.js';
-import type { DatumChange } from '../../../src/core/registry/datums.js';
-import { encodeMembers, MEMBERS_KEY } from '../../../src/core/registry/members.js';
-import type { Write } from '../../../src/core/registry/writes.js';
-import { NO_REVISION } from '../../../src/core/revision.js';
-import type { Stored } from '../../../src/runtime/store/store.js';
-import { type CoreOptions, CoreWithDisk, type Result } from './core-with-disk.js';
-import { catchRejection, deliverReply, deliverRequest, forwardedWrites, requestOf } from './delivery.js';
+import { NO_DATA, type StoredData } from '../../../src/core/registry/datum.ts';
+import type { DatumChange } from '../../../src/core/registry/datums.ts';
+import { encodeMembers, MEMBERS_KEY } from '../../../src/core/registry/members.ts';
+import type { Write } from '../../../src/core/registry/writes.ts';
+import { NO_REVISION } from '../../../src/core/revision.ts';
+import type { Stored } from '../../../src/runtime/store/store.ts';
+import { type CoreOptions, CoreWithDisk, type Result } from './core-with-disk.ts';
+import { catchRejection, deliverReply, deliverRequest, forwardedWrites, requestOf } from './delivery.ts';
 
 /** The election timeout in milliseconds, chosen so that derived times are integers. */
 export const L = 1_000;

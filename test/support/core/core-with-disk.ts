@@ -10,10 +10,10 @@ import {
   type RulesName,
   type StoredState,
 } from 'raftbeat';
-import type { AnswerOutput, SaveOutput } from '../../../src/core/outputs.js';
-import { NO_DATA, type StoredData } from '../../../src/core/registry/datum.js';
-import { copyChanges, RegistryState } from '../../../src/runtime/store/registry-state.js';
-import type { Stored } from '../../../src/runtime/store/store.js';
+import type { AnswerOutput, SaveOutput } from '../../../src/core/outputs.ts';
+import { NO_DATA, type StoredData } from '../../../src/core/registry/datum.ts';
+import { copyChanges, RegistryState } from '../../../src/runtime/store/registry-state.ts';
+import type { Stored } from '../../../src/runtime/store/store.ts';
 
 export interface CoreOptions
   extends Partial<Omit<RaftCoreOptions, 'peers' | 'stored' | 'registry' | 'nacosDatums'>> {

@@ -8,8 +8,8 @@ import {
   type RaftRequest,
   type VoteReply,
 } from 'raftbeat';
-import type { DatumsReply, KeysReply } from '../../../src/core/registry/messages.js';
-import type { Write } from '../../../src/core/registry/writes.js';
+import type { DatumsReply, KeysReply } from '../../../src/core/registry/messages.ts';
+import type { Write } from '../../../src/core/registry/writes.ts';
 
 /** Returns the request that an output sends, and the request's recipients. */
 export function requestOf(output: Extract<Output, { type: 'send' | 'fetchPeer' }>): {

@@ -1,6 +1,6 @@
 import type { RaftError, StoredState } from 'raftbeat';
 import { expect } from 'vitest';
-import { A, B, C, CoreNode, IN_USE, peer } from './cluster.js';
+import { A, B, C, CoreNode, IN_USE, peer } from './cluster.ts';
 
 /** Builds the state of a peer that claims to be the leader of `term`. */
 export const leaderOf = (ip: string, term: number) => peer(ip, { state: 'LEADER', term, voteFor: ip });

@@ -1,18 +1,18 @@
 import { type BeatReply, type PeerSnapshot, RaftError, type RaftRequest, type Revision } from 'raftbeat';
-import { type Batch, NO_DATA, type Op, type StoredData } from '../../../src/core/registry/datum.js';
-import { Datums } from '../../../src/core/registry/datums.js';
-import { REGISTRY_LIMITS } from '../../../src/core/registry/limits.js';
-import { MEMBERS_KEY } from '../../../src/core/registry/members.js';
+import { type Batch, NO_DATA, type Op, type StoredData } from '../../../src/core/registry/datum.ts';
+import { Datums } from '../../../src/core/registry/datums.ts';
+import { REGISTRY_LIMITS } from '../../../src/core/registry/limits.ts';
+import { MEMBERS_KEY } from '../../../src/core/registry/members.ts';
 import type {
   BeatData,
   BeatDataReply,
   ForwardedWrite,
   ReadReply,
   WriteReply,
-} from '../../../src/core/registry/messages.js';
-import type { Write } from '../../../src/core/registry/writes.js';
-import { A, B, C, CoreCluster, type CoreNode, L, peer } from './cluster.js';
-import type { CoreOptions, Result } from './core-with-disk.js';
+} from '../../../src/core/registry/messages.ts';
+import type { Write } from '../../../src/core/registry/writes.ts';
+import { A, B, C, CoreCluster, type CoreNode, L, peer } from './cluster.ts';
+import type { CoreOptions, Result } from './core-with-disk.ts';
 
 export const LIMITS = REGISTRY_LIMITS;
 /** Registry limits that are low enough for a test to reach. */

@@ -2,8 +2,8 @@ import type { RequestListener } from 'node:http';
 import type { Page } from 'playwright-core';
 import { type Dashboard, dashboard } from 'raftbeat/dashboard';
 import { onTestFinished } from 'vitest';
-import type { Service } from '../schedules/service.js';
-import { openPage } from '../servers/chromium.js';
+import type { Service } from '../schedules/service.ts';
+import { openPage } from '../servers/chromium.ts';
 
 export const texts = (page: Page, selector: string) => page.locator(selector).allInnerTexts();
 

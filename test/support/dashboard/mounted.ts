@@ -1,6 +1,6 @@
 import type { JobsReport } from 'raftbeat/dashboard';
 import { expect } from 'vitest';
-import { startProxy } from './proxy.js';
+import { startProxy } from './proxy.ts';
 
 export const TOKEN = 'the-token-of-a-test-dashboard';
 

@@ -1,5 +1,5 @@
 import type { JobsReport, ScheduleReport } from 'raftbeat/dashboard';
-import type { ScheduleAttempt } from '../../../src/wire/metrics-reply.js';
+import type { ScheduleAttempt } from '../../../src/wire/metrics-reply.ts';
 
 export const NIGHT = Date.parse('2027-01-10T03:00:00Z');
 export const DAY = 86_400_000;

@@ -1,9 +1,9 @@
 import type { Elector, RaftError, RaftMetrics, RaftNode, RaftWarning } from 'raftbeat';
-import { A, B, C, L } from '../constants.js';
-import { HostCluster } from '../virtual/host-cluster.js';
-import type { Network } from '../virtual/network.js';
-import { NodeCluster } from '../virtual/node-cluster.js';
-import type { World } from '../virtual/time.js';
+import { A, B, C, L } from '../constants.ts';
+import { HostCluster } from '../virtual/host-cluster.ts';
+import type { Network } from '../virtual/network.ts';
+import { NodeCluster } from '../virtual/node-cluster.ts';
+import type { World } from '../virtual/time.ts';
 
 /** One process, as the job tests see it. For a node, `raft` and `service` are the same object. */
 export interface JobMember {

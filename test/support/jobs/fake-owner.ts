@@ -1,11 +1,11 @@
 import type { RaftError } from 'raftbeat';
-import { resolveTiming } from '../../../src/core/timing.js';
-import { JobRunner } from '../../../src/runtime/jobs/job-runner.js';
-import type { Election, JobOwner } from '../../../src/runtime/jobs/types.js';
-import type { Waiters } from '../../../src/runtime/waiters.js';
-import { A, B, C, L, TIMING } from '../constants.js';
-import { peer } from '../virtual/requests.js';
-import { World } from '../virtual/time.js';
+import { resolveTiming } from '../../../src/core/timing.ts';
+import { JobRunner } from '../../../src/runtime/jobs/job-runner.ts';
+import type { Election, JobOwner } from '../../../src/runtime/jobs/types.ts';
+import type { Waiters } from '../../../src/runtime/waiters.ts';
+import { A, B, C, L, TIMING } from '../constants.ts';
+import { peer } from '../virtual/requests.ts';
+import { World } from '../virtual/time.ts';
 
 /** A node without a core, for testing the job runner alone. The test decides who is elected, and when. */
 export class FakeOwner implements JobOwner, Election {

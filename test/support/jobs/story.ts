@@ -1,8 +1,8 @@
 import type { Elector, LeaderContext } from 'raftbeat';
 import type { SharedRecord } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
-import { L } from '../constants.js';
-import { type Instance, type Kind, Service } from '../schedules/service.js';
+import { L } from '../constants.ts';
+import { type Instance, type Kind, Service } from '../schedules/service.ts';
 
 interface StoryJob {
   readonly name: string;

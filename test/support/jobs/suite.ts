@@ -1,9 +1,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type LeaderContext, outsideJob, RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { L } from '../constants.js';
-import { gate, outcome, settle } from '../promises.js';
-import { RUNS_ALL, sweepOr } from '../sweeps.js';
+import { L } from '../constants.ts';
+import { gate, outcome, settle } from '../promises.ts';
+import { RUNS_ALL, sweepOr } from '../sweeps.ts';
 import {
   type CreateCluster,
   HANDOVER_MS,
@@ -11,7 +11,7 @@ import {
   type JobMember,
   sleeper,
   untilAborted,
-} from './clusters.js';
+} from './clusters.ts';
 
 const failure = new Error('the database is down');
 const fail = (): Promise<never> => Promise.reject(failure);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { type Fate, ReplicaCluster, type SimProcess, TIMEOUT } from '../virtual/replica-cluster.js';
-import { Stacks } from './stacks.js';
+import { type Fate, ReplicaCluster, type SimProcess, TIMEOUT } from '../virtual/replica-cluster.ts';
+import { Stacks } from './stacks.ts';
 
 /**
  * Injects 10 random failures among replicas with drifting clocks, then asserts that all running replicas

@@ -2,7 +2,7 @@
 // broken. The scenarios do not use Vitest, so that they can also run against builds in which a rule is
 // removed. `ReplicaCluster` asserts safety throughout.
 import assert from 'node:assert/strict';
-import { ReplicaCluster, TIMEOUT } from '../virtual/replica-cluster.js';
+import { ReplicaCluster, TIMEOUT } from '../virtual/replica-cluster.ts';
 
 const RULES = {
   async 'two replicas with the same label and random numbers do not share the lease'(world) {

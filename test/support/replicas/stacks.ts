@@ -4,7 +4,7 @@ import {
   type ReplicaCluster,
   type SimProcess,
   TIMEOUT,
-} from '../virtual/replica-cluster.js';
+} from '../virtual/replica-cluster.ts';
 
 /** The longest heartbeat interval, with room for a slow clock. */
 const NOTICE_MS = TIMEOUT / 4;

@@ -1,10 +1,10 @@
 import type { RaftNode } from 'raftbeat';
 import { cancelRun, type ScheduleOptions } from 'raftbeat/schedule';
 import { expect } from 'vitest';
-import { L } from '../constants.js';
-import { type AimedOutages, expectOneErrorPerResult } from './outages.js';
-import { fail, START } from './schedule-cluster.js';
-import { DELIVERY_MS, type Instance, type Job, type Kind, Service } from './service.js';
+import { L } from '../constants.ts';
+import { type AimedOutages, expectOneErrorPerResult } from './outages.ts';
+import { fail, START } from './schedule-cluster.ts';
+import { DELIVERY_MS, type Instance, type Job, type Kind, Service } from './service.ts';
 
 const FAULTS = ['none', 'crash', 'deploy', 'resign', 'outage', 'runNow'] as const;
 const RUN_LEASE_MS = 10_000;

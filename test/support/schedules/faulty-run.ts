@@ -2,11 +2,11 @@ import type { ScheduleRunStatus } from 'raftbeat';
 import type { SharedRecord } from 'raftbeat/replicas';
 import type { ScheduleContext } from 'raftbeat/schedule';
 import { expect } from 'vitest';
-import type { State } from '../../../src/schedule/state/state.js';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { A, B, C } from '../constants.js';
-import type { Peer } from '../virtual/node-cluster.js';
-import { delay, fail, ScheduleCluster, START } from './schedule-cluster.js';
+import type { State } from '../../../src/schedule/state/state.ts';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { A, B, C } from '../constants.ts';
+import type { Peer } from '../virtual/node-cluster.ts';
+import { delay, fail, ScheduleCluster, START } from './schedule-cluster.ts';
 
 const NAMES = ['first', 'second'];
 

@@ -1,5 +1,5 @@
-import { sweepOr } from '../sweeps.js';
-import { KINDS, type Kind } from './service.js';
+import { sweepOr } from '../sweeps.ts';
+import { KINDS, type Kind } from './service.ts';
 
 /**
  * Returns every kind in the `sweeps` part, and only `sample` in `npm test`. Vary the sample between files, so

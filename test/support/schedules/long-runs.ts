@@ -3,10 +3,10 @@ import { type RaftGroup, RaftHost } from 'raftbeat/host';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect } from 'vitest';
-import type { Run, State } from '../../../src/schedule/state/state.js';
-import { L } from '../constants.js';
-import { type AimedOutages, expectOneErrorPerResult } from './outages.js';
-import { fail, hang, START } from './schedule-cluster.js';
+import type { Run, State } from '../../../src/schedule/state/state.ts';
+import { L } from '../constants.ts';
+import { type AimedOutages, expectOneErrorPerResult } from './outages.ts';
+import { fail, hang, START } from './schedule-cluster.ts';
 import {
   DEFAULT_RUN_LEASE_MS,
   DELIVERY_MS,
@@ -16,7 +16,7 @@ import {
   type Kind,
   type Problem,
   Service,
-} from './service.js';
+} from './service.ts';
 
 const LONGEST_JOB_MS = 40_000;
 const OPERATIONS = [

@@ -2,12 +2,12 @@ import type { SharedRecord } from 'raftbeat/replicas';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect } from 'vitest';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { L } from '../constants.js';
-import { type AimedOutages, expectOneErrorPerResult } from './outages.js';
-import { fail, START } from './schedule-cluster.js';
-import { DEFAULT_RUN_LEASE_MS, FAILOVER_MS, type Instance, type Job, type Kind, Service } from './service.js';
-import { UnconfirmedSkips } from './unconfirmed-skips.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { L } from '../constants.ts';
+import { type AimedOutages, expectOneErrorPerResult } from './outages.ts';
+import { fail, START } from './schedule-cluster.ts';
+import { DEFAULT_RUN_LEASE_MS, FAILOVER_MS, type Instance, type Job, type Kind, Service } from './service.ts';
+import { UnconfirmedSkips } from './unconfirmed-skips.ts';
 
 const PERIOD_MS = 12_000;
 /**

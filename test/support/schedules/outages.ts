@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { START } from './schedule-cluster.js';
-import type { Instance, Service } from './service.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { START } from './schedule-cluster.ts';
+import type { Instance, Service } from './service.ts';
 
 /**
  * Makes the outages of a simulation leave writes in doubt. Half of them hold requests instead of rejecting them, and

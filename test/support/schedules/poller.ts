@@ -1,4 +1,4 @@
-import type { Instance, Service } from './service.js';
+import type { Instance, Service } from './service.ts';
 
 /**
  * Starts a `whileLeader` job on every instance. It polls every `intervalMs`, and throws if `isBroken` returns

@@ -1,9 +1,9 @@
 import { checkVoters, type RaftNode } from 'raftbeat';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { expect } from 'vitest';
-import { A, B, C, L } from '../constants.js';
-import { START } from './schedule-cluster.js';
-import { DEFAULT_RUN_LEASE_MS, HANDOVER_MS, type Instance, type Job, Service } from './service.js';
+import { A, B, C, L } from '../constants.ts';
+import { START } from './schedule-cluster.ts';
+import { DEFAULT_RUN_LEASE_MS, HANDOVER_MS, type Instance, type Job, Service } from './service.ts';
 
 const MEMBERS = {
   one: [{ ip: A }],

@@ -7,9 +7,9 @@ import {
   type ScheduleTarget,
   schedule,
 } from 'raftbeat/schedule';
-import { A } from '../constants.js';
-import { NodeCluster, type NodeClusterOptions, type Peer } from '../virtual/node-cluster.js';
-import { World } from '../virtual/time.js';
+import { A } from '../constants.ts';
+import { NodeCluster, type NodeClusterOptions, type Peer } from '../virtual/node-cluster.ts';
+import { World } from '../virtual/time.ts';
 
 /** The wall clock at virtual time 0: 2023-11-14T22:13:20Z. */
 export const START: number = new World().host().wallNow();

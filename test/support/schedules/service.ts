@@ -18,13 +18,13 @@ import {
 } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect } from 'vitest';
-import type { RegistryLimits } from '../../../src/core/registry/limits.js';
-import { MemoryGroupStore } from '../../../src/host/group-store.js';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { A, B, C, L, TIMING } from '../constants.js';
-import { Network, TestTransport } from '../virtual/network.js';
-import { type VirtualProcess, World } from '../virtual/time.js';
-import { attemptsOn, START } from './schedule-cluster.js';
+import type { RegistryLimits } from '../../../src/core/registry/limits.ts';
+import { MemoryGroupStore } from '../../../src/host/group-store.ts';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { A, B, C, L, TIMING } from '../constants.ts';
+import { Network, TestTransport } from '../virtual/network.ts';
+import { type VirtualProcess, World } from '../virtual/time.ts';
+import { attemptsOn, START } from './schedule-cluster.ts';
 
 export const KINDS = ['nodes', 'groups', 'replicas'] as const;
 export type Kind = (typeof KINDS)[number];

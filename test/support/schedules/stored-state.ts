@@ -1,8 +1,8 @@
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
-import { INITIAL, type Run, type State } from '../../../src/schedule/state/state.js';
-import { A } from '../constants.js';
-import { type Job, ScheduleCluster, wallMs } from './schedule-cluster.js';
+import { INITIAL, type Run, type State } from '../../../src/schedule/state/state.ts';
+import { A } from '../constants.ts';
+import { type Job, ScheduleCluster, wallMs } from './schedule-cluster.ts';
 
 /** The state of a schedule that has run every ten seconds until virtual time 0. */
 const ESTABLISHED: State = {

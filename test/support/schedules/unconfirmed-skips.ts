@@ -1,9 +1,9 @@
 import type { RaftNode } from 'raftbeat';
 import type { SharedRecord } from 'raftbeat/replicas';
-import { runsOf } from '../../../src/schedule/reporting/reports.js';
-import { decodeDocument } from '../../../src/schedule/state/record-document.js';
-import type { Loss, State } from '../../../src/schedule/state/state.js';
-import type { Instance } from './service.js';
+import { runsOf } from '../../../src/schedule/reporting/reports.ts';
+import { decodeDocument } from '../../../src/schedule/state/record-document.ts';
+import type { Loss, State } from '../../../src/schedule/state/state.ts';
+import type { Instance } from './service.ts';
 
 interface Skip {
   readonly loss: Loss;

@@ -1,10 +1,10 @@
 import { connect } from '@nats-io/transport-node';
 import { Redis } from 'ioredis';
-import type { Transport } from '../../../src/runtime/transport.js';
-import { NatsTransport } from '../../../src/transports/nats.js';
-import { RedisTransport } from '../../../src/transports/redis/redis.js';
-import { isInstalled } from '../debian.js';
-import { NATS, type Program, REDIS } from './server.js';
+import type { Transport } from '../../../src/runtime/transport.ts';
+import { NatsTransport } from '../../../src/transports/nats.ts';
+import { RedisTransport } from '../../../src/transports/redis/redis.ts';
+import { isInstalled } from '../debian.ts';
+import { NATS, type Program, REDIS } from './server.ts';
 
 /** The transport of one node, and its connection to the broker. */
 export interface Client {

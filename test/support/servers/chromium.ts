@@ -1,6 +1,6 @@
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { TestRunner } from 'vitest';
-import { isInstalled } from '../debian.js';
+import { isInstalled } from '../debian.ts';
 
 /** Disables Chromium's background networking, which causes delays on an offline machine. */
 const FLAGS = [

@@ -3,9 +3,9 @@ import { generateKeyPairSync } from 'node:crypto';
 import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { condaPrograms } from '../conda.js';
-import { freeAddress } from '../ports.js';
-import { Server } from './server.js';
+import { condaPrograms } from '../conda.ts';
+import { freeAddress } from '../ports.ts';
+import { Server } from './server.ts';
 
 export const findKubernetes = (): Promise<string | null> =>
   condaPrograms('kubernetes', 'kubernetes-server=1.34', 'kubernetes-client=1.34', 'etcd');

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Document, MongoClient } from 'mongodb';
-import { condaPrograms } from '../conda.js';
-import { until } from '../runs.js';
-import { Server } from './server.js';
+import { condaPrograms } from '../conda.ts';
+import { until } from '../runs.ts';
+import { Server } from './server.ts';
 
 export const findMongo = (): Promise<string | null> => condaPrograms('mongodb', 'mongodb=8');
 

@@ -4,9 +4,9 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
-import { condaPrograms } from '../conda.js';
-import { areInstalled } from '../debian.js';
-import { Server } from './server.js';
+import { condaPrograms } from '../conda.ts';
+import { areInstalled } from '../debian.ts';
+import { Server } from './server.ts';
 
 /** An installation of MySQL or MariaDB. */
 export interface MysqlProduct {

@@ -1,10 +1,10 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { cleanups } from '../cleanups.js';
-import { isInstalled } from '../debian.js';
-import { otherThanRoot, type Postgres } from './postgres.js';
-import { Server } from './server.js';
+import { cleanups } from '../cleanups.ts';
+import { isInstalled } from '../debian.ts';
+import { otherThanRoot, type Postgres } from './postgres.ts';
+import { Server } from './server.ts';
 
 const PGBOUNCER = '/usr/sbin/pgbouncer';
 

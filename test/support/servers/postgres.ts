@@ -3,9 +3,9 @@ import { chownSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { condaPrograms } from '../conda.js';
-import { isInstalled } from '../debian.js';
-import { Server } from './server.js';
+import { condaPrograms } from '../conda.ts';
+import { isInstalled } from '../debian.ts';
+import { Server } from './server.ts';
 
 const VERSIONS = '/usr/lib/postgresql';
 const run = promisify(execFile);

@@ -1,9 +1,9 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { cleanups } from '../cleanups.js';
-import { isInstalled } from '../debian.js';
-import { makeDirectory } from '../temp-directory.js';
-import { Server } from './server.js';
+import { cleanups } from '../cleanups.ts';
+import { isInstalled } from '../debian.ts';
+import { makeDirectory } from '../temp-directory.ts';
+import { Server } from './server.ts';
 
 const SCRIPTS = '/usr/lib/rabbitmq/bin';
 const NODE = 'rabbit@localhost';

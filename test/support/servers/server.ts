@@ -5,8 +5,8 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { freeAddress } from '../ports.js';
-import { until } from '../runs.js';
+import { freeAddress } from '../ports.ts';
+import { until } from '../runs.ts';
 
 /** How much of a failed server's output its error includes. */
 const TAIL_BYTES = 16_384;

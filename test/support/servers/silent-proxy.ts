@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
-import { freeAddress } from '../ports.js';
+import { freeAddress } from '../ports.ts';
 
 /**
  * A TCP proxy whose connections can fall silent for good, as after a failover behind a load balancer. A silent

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { ContractCase } from '../../../src/testing/contract.js';
-import { slowTest, sweep } from '../sweeps.js';
+import type { ContractCase } from '../../../src/testing/contract.ts';
+import { slowTest, sweep } from '../sweeps.ts';
 
 /**
  * Registers tests that check a store contract itself. The contract must accept a correct store and reject

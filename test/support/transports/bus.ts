@@ -1,7 +1,7 @@
 import type { RaftError, RaftWarning, Transport } from 'raftbeat';
 import { vi } from 'vitest';
-import { cleanups } from '../cleanups.js';
-import { fakeTimers } from '../fake-timers.js';
+import { cleanups } from '../cleanups.ts';
+import { fakeTimers } from '../fake-timers.ts';
 
 export const SECRET = 'correct horse battery staple';
 

@@ -2,8 +2,8 @@ import { EventEmitter } from 'node:events';
 import type { Transport } from 'raftbeat';
 import { NatsTransport, type NatsTransportConnection } from 'raftbeat/nats';
 import { RedisTransport } from 'raftbeat/redis';
-import type { BusSecretOptions } from '../../../src/transports/broker/options.js';
-import type { OnMessage, Topic } from './topic.js';
+import type { BusSecretOptions } from '../../../src/transports/broker/options.ts';
+import type { OnMessage, Topic } from './topic.ts';
 
 /** A transport whose fake client sends every message to all subscribers of a `Topic`. */
 export interface FakeBroker {

@@ -1,7 +1,7 @@
-import type { Transport } from '../../../src/runtime/transport.js';
-import type { TransportHarness } from '../../../src/testing/transport-contract.js';
-import { ClusterHub, type IpcPort } from '../../../src/transports/cluster.js';
-import { freeAddress } from '../ports.js';
+import type { Transport } from '../../../src/runtime/transport.ts';
+import type { TransportHarness } from '../../../src/testing/transport-contract.ts';
+import { ClusterHub, type IpcPort } from '../../../src/transports/cluster.ts';
+import { freeAddress } from '../ports.ts';
 
 /** Returns a harness that gives each transport its own TCP port. */
 export function overTcp(make: () => Transport): TransportHarness {

@@ -1,8 +1,8 @@
 import { syncBuiltinESMExports } from 'node:module';
-import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.js';
-import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
-import { freeAddress } from '../ports.js';
-import { answerPeer, cleanups } from './http.js';
+import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.ts';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.ts';
+import { freeAddress } from '../ports.ts';
+import { answerPeer, cleanups } from './http.ts';
 
 /** The transports that take `HttpTransportOptions`, as rows for `describe.each`. */
 export const HTTP_BASED = [

@@ -4,17 +4,17 @@ import * as http from 'node:http';
 import * as https from 'node:https';
 import { type AddressInfo, connect, type Socket, type Server as TcpServer } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { RaftError } from '../../../src/core/errors.js';
-import type { RaftRequest } from '../../../src/core/messages.js';
-import type { PeerSnapshot } from '../../../src/core/peer.js';
-import type { Receive, Transport } from '../../../src/runtime/transport.js';
-import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.js';
-import type { RaftReply, StateReply } from '../../../src/wire/replies.js';
-import { cleanups } from '../cleanups.js';
-import { PATIENCE_MS } from '../patience.js';
-import { freeAddress } from '../ports.js';
+import type { RaftError } from '../../../src/core/errors.ts';
+import type { RaftRequest } from '../../../src/core/messages.ts';
+import type { PeerSnapshot } from '../../../src/core/peer.ts';
+import type { Receive, Transport } from '../../../src/runtime/transport.ts';
+import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.ts';
+import type { RaftReply, StateReply } from '../../../src/wire/replies.ts';
+import { cleanups } from '../cleanups.ts';
+import { PATIENCE_MS } from '../patience.ts';
+import { freeAddress } from '../ports.ts';
 
-export { cleanups } from '../cleanups.js';
+export { cleanups } from '../cleanups.ts';
 
 export const TYPE = 'application/vnd.raftbeat+json';
 export const SECRET = 'a secret of some length';

@@ -4,9 +4,9 @@ import { request as httpRequest } from 'node:http';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { RaftRequest } from 'raftbeat';
-import { type NacosIncoming, readRequest } from '../../../src/transports/nacos/requests.js';
-import { decodeRequest } from '../../../src/wire/decode.js';
-import { parseJson } from '../../../src/wire/parse-json.js';
+import { type NacosIncoming, readRequest } from '../../../src/transports/nacos/requests.ts';
+import { decodeRequest } from '../../../src/wire/decode.ts';
+import { parseJson } from '../../../src/wire/parse-json.ts';
 
 export const BASE = '/nacos/v1/ns/raft';
 

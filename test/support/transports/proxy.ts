@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import { listening } from './http.js';
+import { listening } from './http.ts';
 
 /** A slow proxy splits each chunk into pieces of these sizes, and delays each piece. */
 const PIECES = [1, 7, 64, Number.POSITIVE_INFINITY];

@@ -2,9 +2,9 @@ import { createServer, type IncomingMessage, request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import * as raftbeat from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
-import { PatientClock } from '../patient-clock.js';
-import { freeAddresses } from '../ports.js';
-import { cleanups, listening, SECRET } from './http.js';
+import { PatientClock } from '../patient-clock.ts';
+import { freeAddresses } from '../ports.ts';
+import { cleanups, listening, SECRET } from './http.ts';
 
 /**
  * Starts a proxy that sends each request whose path matches `paths` twice, and returns only the second reply.

@@ -1,15 +1,15 @@
 import { once } from 'node:events';
 import { WebSocket } from 'ws';
-import type { RaftRequest } from '../../../src/core/messages.js';
-import type { Receive } from '../../../src/runtime/transport.js';
+import type { RaftRequest } from '../../../src/core/messages.ts';
+import type { Receive } from '../../../src/runtime/transport.ts';
 import {
   WebSocketTransport,
   type WebSocketTransportOptions,
-} from '../../../src/transports/websocket/websocket.js';
-import { PATIENCE_MS } from '../patience.js';
-import { freeAddress } from '../ports.js';
-import { answerPeer, cleanups, PEER } from './http.js';
-import { proxyTo } from './proxy.js';
+} from '../../../src/transports/websocket/websocket.ts';
+import { PATIENCE_MS } from '../patience.ts';
+import { freeAddress } from '../ports.ts';
+import { answerPeer, cleanups, PEER } from './http.ts';
+import { proxyTo } from './proxy.ts';
 
 /** Starts a transport for this test. */
 export async function peer(options: WebSocketTransportOptions = {}, receive: Receive = answerPeer) {

@@ -1,10 +1,10 @@
 import { type Health, MemoryStore, RaftNode, type RaftNodeOptions, type RaftWarning } from 'raftbeat';
 import { type RaftGroup, RaftHost } from 'raftbeat/host';
-import { MemoryGroupStore } from '../../../src/host/group-store.js';
-import { L, TIMING } from '../constants.js';
-import { Network, TestTransport } from './network.js';
-import { smallNumbers } from './node-cluster.js';
-import { World } from './time.js';
+import { MemoryGroupStore } from '../../../src/host/group-store.ts';
+import { L, TIMING } from '../constants.ts';
+import { Network, TestTransport } from './network.ts';
+import { smallNumbers } from './node-cluster.ts';
+import { World } from './time.ts';
 
 type Options = Partial<RaftNodeOptions>;
 

@@ -1,14 +1,14 @@
 import type { Clock, GroupStore, Member, RaftError, RaftRequest, StoredState } from 'raftbeat';
 import { type RaftGroup, RaftHost, type RaftHostOptions } from 'raftbeat/host';
 import { afterEach, expect } from 'vitest';
-import type { ErrorReply } from '../../../src/core/errors.js';
-import type { Beats, GroupRequest, GroupRequests } from '../../../src/core/messages.js';
-import type { BeatsReply, GroupReplies } from '../../../src/wire/replies.js';
-import { A, B, C, IN_USE, L, TIMING } from '../constants.js';
-import { forbidUnhandledRejections } from '../promises.js';
-import { Network, type Sent, TestTransport } from './network.js';
-import { HangingSaves } from './store.js';
-import { type VirtualProcess, World } from './time.js';
+import type { ErrorReply } from '../../../src/core/errors.ts';
+import type { Beats, GroupRequest, GroupRequests } from '../../../src/core/messages.ts';
+import type { BeatsReply, GroupReplies } from '../../../src/wire/replies.ts';
+import { A, B, C, IN_USE, L, TIMING } from '../constants.ts';
+import { forbidUnhandledRejections } from '../promises.ts';
+import { Network, type Sent, TestTransport } from './network.ts';
+import { HangingSaves } from './store.ts';
+import { type VirtualProcess, World } from './time.ts';
 
 /** A `GroupStore` that a test can make fail or hang. */
 export class TestGroupStore extends HangingSaves implements GroupStore {

@@ -1,5 +1,5 @@
-import { A, B, C, L } from '../constants.js';
-import { NodeCluster, smallNumbers } from './node-cluster.js';
+import { A, B, C, L } from '../constants.ts';
+import { NodeCluster, smallNumbers } from './node-cluster.ts';
 
 /** Bootstraps a registry on nodes A and B, then starts node C late and advances time by `ms`. */
 export async function withLateMember(ms = 3 * L): Promise<NodeCluster> {

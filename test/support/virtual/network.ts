@@ -1,8 +1,8 @@
 import { RaftError, type RaftRequest, type Receive, type RequestOptions, type Transport } from 'raftbeat';
-import { LATENCY } from '../constants.js';
-import { clone } from './clone.js';
-import { type Fault, failing } from './fault.js';
-import type { VirtualProcess, World } from './time.js';
+import { LATENCY } from '../constants.ts';
+import { clone } from './clone.ts';
+import { type Fault, failing } from './fault.ts';
+import type { VirtualProcess, World } from './time.ts';
 
 /** How the network treats a request. */
 export type Treatment =

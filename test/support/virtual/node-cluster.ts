@@ -7,10 +7,10 @@ import {
   type RaftRequest,
   type StoredState,
 } from 'raftbeat';
-import { A, B, C, H, IN_USE, L, TIMING } from '../constants.js';
-import { type Answered, Network, type Sent, TestTransport } from './network.js';
-import { TestStore } from './store.js';
-import { type VirtualProcess, World } from './time.js';
+import { A, B, C, H, IN_USE, L, TIMING } from '../constants.ts';
+import { type Answered, Network, type Sent, TestTransport } from './network.ts';
+import { TestStore } from './store.ts';
+import { type VirtualProcess, World } from './time.ts';
 
 /** A node and its test doubles. */
 export interface Peer {

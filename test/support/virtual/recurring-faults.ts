@@ -1,8 +1,8 @@
 import { expect } from 'vitest';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { A, L } from '../constants.js';
-import { LOSE } from './network.js';
-import { Workload } from './workload.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { A, L } from '../constants.ts';
+import { LOSE } from './network.ts';
+import { Workload } from './workload.ts';
 
 // Durations are in election timeouts.
 const FAULT_LENGTH = 2.5;

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import type { Clock, RaftWarning } from 'raftbeat';
 import { Replica, type ReplicaOptions, type SharedRecord } from 'raftbeat/replicas';
-import { MemoryRecord } from '../../../src/testing/memory-record.js';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { Scheduler, settle } from '../../../src/testing/sim/scheduler.js';
+import { MemoryRecord } from '../../../src/testing/memory-record.ts';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { Scheduler, settle } from '../../../src/testing/sim/scheduler.ts';
 
 /** The election timeout, in virtual ms. */
 export const TIMEOUT = 1_000;

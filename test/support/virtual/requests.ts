@@ -1,6 +1,6 @@
 import type { PeerSnapshot, RaftRequest } from 'raftbeat';
-import type { Beats, GroupRequest } from '../../../src/core/messages.js';
-import { B, H, L } from '../constants.js';
+import type { Beats, GroupRequest } from '../../../src/core/messages.ts';
+import { B, H, L } from '../constants.ts';
 
 /**
  * Returns the description of itself that a node includes in its messages. The default describes a follower at

@@ -1,9 +1,9 @@
 import type { RaftStore, StoredState } from 'raftbeat';
-import type { DataChanges } from '../../../src/core/registry/datum.js';
-import { copyChanges, RegistryState } from '../../../src/runtime/store/registry-state.js';
-import type { Stored } from '../../../src/runtime/store/store.js';
-import { IN_USE } from '../constants.js';
-import { type Fault, failing } from './fault.js';
+import type { DataChanges } from '../../../src/core/registry/datum.ts';
+import { copyChanges, RegistryState } from '../../../src/runtime/store/registry-state.ts';
+import type { Stored } from '../../../src/runtime/store/store.ts';
+import { IN_USE } from '../constants.ts';
+import { type Fault, failing } from './fault.ts';
 
 /** A base class for stores whose saves can hang until the test releases or fails them. */
 export class HangingSaves {

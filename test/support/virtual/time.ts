@@ -1,5 +1,5 @@
 import type { Clock } from 'raftbeat';
-import { settle } from '../promises.js';
+import { settle } from '../promises.ts';
 
 const WALL_START = 1_700_000_000_000;
 

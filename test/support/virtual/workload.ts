@@ -2,11 +2,11 @@ import { type Elector, MemoryGroupStore, MemoryStore, RaftNode } from 'raftbeat'
 import { RaftHost } from 'raftbeat/host';
 import { Replica, type SharedRecord } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { A, B, C, L } from '../constants.js';
-import { namesOf } from './host-cluster.js';
-import { Network, TestTransport } from './network.js';
-import { type VirtualProcess, World } from './time.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { A, B, C, L } from '../constants.ts';
+import { namesOf } from './host-cluster.ts';
+import { Network, TestTransport } from './network.ts';
+import { type VirtualProcess, World } from './time.ts';
 
 /** The address of the replicas' record, so that the network's rules apply to it too. */
 const RECORD = 'record:1';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { alternate } from '../../bench/alternate.js';
-import { describe, median, rangeOf, ratioOf } from '../../bench/statistics.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { alternate } from '../../bench/alternate.ts';
+import { describe, median, rangeOf, ratioOf } from '../../bench/statistics.ts';
 
 test('the median of an even number of samples lies between the middle two', () => {
   expect([[10, 2, 9], [10, 2, 9, 1], []].map(median)).toEqual([9, 5.5, Number.NaN]);

@@ -1,7 +1,7 @@
 import { type Output, RaftCore, type RaftCoreOptions, RaftPeerSet } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/core/cluster.js';
-import { beat, leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
+import { A, B, C, L } from '../../support/core/cluster.ts';
+import { beat, leaderOf, startNode, thrownBy } from '../../support/core/helpers.ts';
 
 const MISSING = undefined as never;
 const newPeers = (): RaftPeerSet => new RaftPeerSet({ local: A, members: [A, B, C] });

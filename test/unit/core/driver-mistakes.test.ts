@@ -1,7 +1,7 @@
 import { NacosDatums, RaftCore, RaftError, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/core/cluster.js';
-import { candidate, leaderOf } from '../../support/core/helpers.js';
+import { A, B, C, L } from '../../support/core/cluster.ts';
+import { candidate, leaderOf } from '../../support/core/helpers.ts';
 
 function start(options: object) {
   const peers = new RaftPeerSet({ local: A, members: [A, B, C] });

@@ -1,7 +1,7 @@
 import { RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, CoreCluster, CoreNode, D, E, IN_USE, L, peer, TIMING } from '../../support/core/cluster.js';
-import { leaderOf, save, startNode, thrownBy } from '../../support/core/helpers.js';
+import { A, B, C, CoreCluster, CoreNode, D, E, IN_USE, L, peer, TIMING } from '../../support/core/cluster.ts';
+import { leaderOf, save, startNode, thrownBy } from '../../support/core/helpers.ts';
 
 // These tests cover rule D2 of the protocol specification.
 describe('vote counting', () => {

@@ -1,6 +1,6 @@
 import type { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { Emitter } from '../../../src/core/emitter.js';
+import { Emitter } from '../../../src/core/emitter.ts';
 
 interface Events {
   told: (...args: unknown[]) => void;

@@ -1,7 +1,7 @@
 import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { assert, checkOption, textOf } from '../../../src/core/errors.js';
-import { thrownBy } from '../../support/core/helpers.js';
+import { assert, checkOption, textOf } from '../../../src/core/errors.ts';
+import { thrownBy } from '../../support/core/helpers.ts';
 
 describe('errors', () => {
   test('RaftError exposes its name, code and details', () => {

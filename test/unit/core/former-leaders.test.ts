@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { B, C, type CoreNode, peer } from '../../support/core/cluster.js';
-import { leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
+import { B, C, type CoreNode, peer } from '../../support/core/cluster.ts';
+import { leaderOf, startNode, thrownBy } from '../../support/core/helpers.ts';
 
 // These tests cover rule D14 of the protocol specification.
 describe('when a node fetches the state of a former leader,', () => {

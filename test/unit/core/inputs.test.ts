@@ -8,9 +8,9 @@ import {
   type RulesName,
 } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { MAX_MS } from '../../../src/core/timing.js';
-import { A, B, C, CoreNode, H, IN_USE, L, LEASE, peer, TIMING } from '../../support/core/cluster.js';
-import { ack, beat, candidate, requests, startNode, thrownBy, winner } from '../../support/core/helpers.js';
+import { MAX_MS } from '../../../src/core/timing.ts';
+import { A, B, C, CoreNode, H, IN_USE, L, LEASE, peer, TIMING } from '../../support/core/cluster.ts';
+import { ack, beat, candidate, requests, startNode, thrownBy, winner } from '../../support/core/helpers.ts';
 
 describe('RaftCore', () => {
   test.each([Number.NaN, Number.POSITIVE_INFINITY])('rejects an invalid current time (%s)', (now) => {

@@ -1,7 +1,7 @@
 import { MakeLeaderEvent } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, CoreCluster, type CoreNode, H, L, LATENCY } from '../../support/core/cluster.js';
-import { leaderOf, startNode } from '../../support/core/helpers.js';
+import { A, B, C, CoreCluster, type CoreNode, H, L, LATENCY } from '../../support/core/cluster.ts';
+import { leaderOf, startNode } from '../../support/core/helpers.ts';
 
 // These tests cover rule D8 of the protocol specification.
 describe('the makeLeader event', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { Lease } from '../../../src/core/lease.js';
-import { resolveTiming } from '../../../src/core/timing.js';
-import { LEASE, TIMING } from '../../support/constants.js';
+import { Lease } from '../../../src/core/lease.ts';
+import { resolveTiming } from '../../../src/core/timing.ts';
+import { LEASE, TIMING } from '../../support/constants.ts';
 
 const NOW = 500;
 const timing = resolveTiming(TIMING);

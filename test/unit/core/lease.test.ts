@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { Lease } from '../../../src/core/lease.js';
-import { isBoundToAnother, promisedForMs } from '../../../src/core/promise.js';
-import { resolveTiming } from '../../../src/core/timing.js';
+import { Lease } from '../../../src/core/lease.ts';
+import { isBoundToAnother, promisedForMs } from '../../../src/core/promise.ts';
+import { resolveTiming } from '../../../src/core/timing.ts';
 import {
   A,
   B,
@@ -17,8 +17,8 @@ import {
   peer,
   STAGGER,
   TIMING,
-} from '../../support/core/cluster.js';
-import { ack, candidate, leaderOf, requests, startNode, winner } from '../../support/core/helpers.js';
+} from '../../support/core/cluster.ts';
+import { ack, candidate, leaderOf, requests, startNode, winner } from '../../support/core/helpers.ts';
 
 describe('leases', () => {
   test("a lease lasts one election timeout from the heartbeat's send time, minus a clock drift margin", () => {

@@ -1,7 +1,7 @@
 import { NacosDatums, RaftCore, RaftError, RaftPeerSet, type RulesName, type StoredState } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L, peer } from '../../support/core/cluster.js';
-import { beat, candidate, leaderOf } from '../../support/core/helpers.js';
+import { A, B, C, L, peer } from '../../support/core/cluster.ts';
+import { beat, candidate, leaderOf } from '../../support/core/helpers.ts';
 
 const TIMEOUT = new RaftError('TIMEOUT', 'no answer');
 

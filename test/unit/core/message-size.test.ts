@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { countFitting, wireLength } from '../../../src/core/message-size.js';
+import { countFitting, wireLength } from '../../../src/core/message-size.ts';
 
 test.each([
   [[4, 6], 2],

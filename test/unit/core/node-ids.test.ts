@@ -1,9 +1,9 @@
 import { Membership, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { isSameNodeId } from '../../../src/core/node-id.js';
-import { A, B, C, D, IN_USE, L, peer } from '../../support/core/cluster.js';
-import { ack, beat, candidate, leaderOf, startNode, winner } from '../../support/core/helpers.js';
-import { RegistryFixture } from '../../support/core/registry.js';
+import { isSameNodeId } from '../../../src/core/node-id.ts';
+import { A, B, C, D, IN_USE, L, peer } from '../../support/core/cluster.ts';
+import { ack, beat, candidate, leaderOf, startNode, winner } from '../../support/core/helpers.ts';
+import { RegistryFixture } from '../../support/core/registry.ts';
 
 const upper = (ip: string): string => ip.toUpperCase();
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, CoreCluster, D, IN_USE, L, peer } from '../../support/core/cluster.js';
-import { candidate, leaderOf, requests, startNode, thrownBy } from '../../support/core/helpers.js';
+import { A, B, C, CoreCluster, D, IN_USE, L, peer } from '../../support/core/cluster.ts';
+import { candidate, leaderOf, requests, startNode, thrownBy } from '../../support/core/helpers.ts';
 
 describe('observers', () => {
   const members = [A, B, C, { ip: D, observer: true }];

@@ -2,9 +2,9 @@
 import * as fc from 'fast-check';
 import { type PeerSnapshot, RaftPeerSet, type RulesName } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { peer } from '../../support/core/cluster.js';
-import { leaderOf } from '../../support/core/helpers.js';
-import { sweepOr } from '../../support/sweeps.js';
+import { peer } from '../../support/core/cluster.ts';
+import { leaderOf } from '../../support/core/helpers.ts';
+import { sweepOr } from '../../support/sweeps.ts';
 
 const LOCAL = 'web-1';
 const MEMBERS = [LOCAL, 'web-2', 'web-3'];

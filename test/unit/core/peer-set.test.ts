@@ -1,7 +1,7 @@
 import { Membership, RaftCore, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L, peer } from '../../support/core/cluster.js';
-import { candidate, leaderOf, thrownBy } from '../../support/core/helpers.js';
+import { A, B, C, L, peer } from '../../support/core/cluster.ts';
+import { candidate, leaderOf, thrownBy } from '../../support/core/helpers.ts';
 
 describe('RaftPeerSet', () => {
   test("makeLeader emits an event and fetches the former leader's state", () => {

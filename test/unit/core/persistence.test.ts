@@ -1,8 +1,8 @@
 import { RaftCore, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { SaveOutput } from '../../../src/core/outputs.js';
-import { A, B, C, H, L, peer } from '../../support/core/cluster.js';
-import { beat, candidate, leaderOf, startNode, thrownBy, winner } from '../../support/core/helpers.js';
+import type { SaveOutput } from '../../../src/core/outputs.ts';
+import { A, B, C, H, L, peer } from '../../support/core/cluster.ts';
+import { beat, candidate, leaderOf, startNode, thrownBy, winner } from '../../support/core/helpers.ts';
 
 // These tests cover rule D4 of the protocol specification.
 describe('saving before sending', () => {

@@ -10,7 +10,7 @@ import {
   LEASE,
   peer,
   TIMING,
-} from '../../support/core/cluster.js';
+} from '../../support/core/cluster.ts';
 import {
   ack,
   beat,
@@ -20,7 +20,7 @@ import {
   startNode,
   thrownBy,
   winner,
-} from '../../support/core/helpers.js';
+} from '../../support/core/helpers.ts';
 
 describe('the period in which a node withholds votes', () => {
   test('lasts one election timeout after a heartbeat', () => {

@@ -4,9 +4,9 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { RaftCore, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/core/cluster.js';
-import { candidate, leaderOf } from '../../support/core/helpers.js';
-import { slowTest } from '../../support/sweeps.js';
+import { A, B, C, L } from '../../support/core/cluster.ts';
+import { candidate, leaderOf } from '../../support/core/helpers.ts';
+import { slowTest } from '../../support/sweeps.ts';
 
 const source = fileURLToPath(new URL('../../../src/', import.meta.url));
 
@@ -48,7 +48,7 @@ describe('purity', () => {
   slowTest(
     "the core's tsconfig rejects timers, clocks, networking and Node modules, but accepts pure code",
     async () => {
-      const pure = "import { RaftCore } from './core.js';\nexport const core: typeof RaftCore = RaftCore;";
+      const pure = "import { RaftCore } from './core.ts';\nexport const core: typeof RaftCore = RaftCore;";
       const errors = await coreErrors([...IMPURE.map((statement) => `${statement}\nexport {};`), pure]);
       expect(errors.map(({ length }) => length)).toEqual([...IMPURE.map(() => 1), 0]);
     },
@@ -64,7 +64,7 @@ describe('purity', () => {
         expect(
           from?.startsWith('.') ? join('core', dirname(file), from).replaceAll(sep, '/') : from,
           file,
-        ).toMatch(/^(core\/.*\.js|eventemitter3|debug)$/);
+        ).toMatch(/^(core\/.*\.ts|eventemitter3|debug)$/);
     }
   });
 

@@ -1,7 +1,7 @@
 import { RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { ElectionTimeouts, rankOf } from '../../../src/core/ranking.js';
-import { resolveTiming } from '../../../src/core/timing.js';
+import { ElectionTimeouts, rankOf } from '../../../src/core/ranking.ts';
+import { resolveTiming } from '../../../src/core/timing.ts';
 import {
   A,
   B,
@@ -15,8 +15,8 @@ import {
   peer,
   STAGGER,
   TIMING,
-} from '../../support/core/cluster.js';
-import { beat, requests, startNode } from '../../support/core/helpers.js';
+} from '../../support/core/cluster.ts';
+import { beat, requests, startNode } from '../../support/core/helpers.ts';
 
 describe('the order in which nodes campaign', () => {
   const voters = [A, B, C, D, E].map((ip) => ({ ip, priority: 1 }));

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import type { Output, RaftCore, RaftRequest } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { CoreWithDisk } from '../../support/core/core-with-disk.js';
-import { deliverReply, deliverRequest } from '../../support/core/delivery.js';
+import { CoreWithDisk } from '../../support/core/core-with-disk.ts';
+import { deliverReply, deliverRequest } from '../../support/core/delivery.ts';
 
 /** The default election timeout in milliseconds. */
 const L = 500;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { Lease } from '../../../src/core/lease.js';
-import { resolveTiming } from '../../../src/core/timing.js';
+import { Lease } from '../../../src/core/lease.ts';
+import { resolveTiming } from '../../../src/core/timing.ts';
 import {
   A,
   B,
@@ -15,9 +15,9 @@ import {
   LEASE,
   STAGGER,
   TIMING,
-} from '../../support/core/cluster.js';
-import { ack, beat, startNode, thrownBy, winner } from '../../support/core/helpers.js';
-import { RegistryFixture } from '../../support/core/registry.js';
+} from '../../support/core/cluster.ts';
+import { ack, beat, startNode, thrownBy, winner } from '../../support/core/helpers.ts';
+import { RegistryFixture } from '../../support/core/registry.ts';
 
 const RELEASE = { releaseOnDisconnect: true } as const;
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { A, B, C, H, L, peer } from '../../support/core/cluster.js';
-import { ack, beat, leaderOf, save, startNode, thrownBy, winner } from '../../support/core/helpers.js';
+import { A, B, C, H, L, peer } from '../../support/core/cluster.ts';
+import { ack, beat, leaderOf, save, startNode, thrownBy, winner } from '../../support/core/helpers.ts';
 
 /** Returns a follower of node B in term 5, with no pending outputs. */
 function following() {

@@ -1,10 +1,10 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { SharedLease } from '../../../src/core/shared-lease.js';
-import { A, B, C, D, L, LEASE } from '../../support/core/cluster.js';
-import { ack, winner } from '../../support/core/helpers.js';
-import { SEED } from '../../support/messages.js';
-import { sweepOr } from '../../support/sweeps.js';
+import { SharedLease } from '../../../src/core/shared-lease.ts';
+import { A, B, C, D, L, LEASE } from '../../support/core/cluster.ts';
+import { ack, winner } from '../../support/core/helpers.ts';
+import { SEED } from '../../support/messages.ts';
+import { sweepOr } from '../../support/sweeps.ts';
 
 const ELECTED = 2 * L;
 const OBSERVER = 'o:1';

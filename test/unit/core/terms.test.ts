@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, CoreCluster, CoreNode, IN_USE, L, peer } from '../../support/core/cluster.js';
-import { candidate, leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
+import { A, B, C, CoreCluster, CoreNode, IN_USE, L, peer } from '../../support/core/cluster.ts';
+import { candidate, leaderOf, startNode, thrownBy } from '../../support/core/helpers.ts';
 
 // These tests cover rule D1 of the protocol specification.
 describe('a node that sees a higher term', () => {

@@ -1,8 +1,8 @@
 import { RaftCore, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { leaseMs, MAX_MS, resolveTiming, type Timing } from '../../../src/core/timing.js';
-import { A } from '../../support/core/cluster.js';
-import { thrownBy } from '../../support/core/helpers.js';
+import { leaseMs, MAX_MS, resolveTiming, type Timing } from '../../../src/core/timing.ts';
+import { A } from '../../support/core/cluster.ts';
+import { thrownBy } from '../../support/core/helpers.ts';
 
 describe('resolveTiming()', () => {
   test('derives valid defaults from a fractional election timeout', () => {

@@ -10,7 +10,7 @@ import {
   L,
   LATENCY,
   TIMING,
-} from '../../support/core/cluster.js';
+} from '../../support/core/cluster.ts';
 import {
   ack,
   beat,
@@ -20,7 +20,7 @@ import {
   startNode,
   thrownBy,
   winner,
-} from '../../support/core/helpers.js';
+} from '../../support/core/helpers.ts';
 
 describe('leadership transfer', () => {
   function ledCluster(members: ConstructorParameters<typeof CoreCluster>[0] = [A, B, C]) {

@@ -1,6 +1,6 @@
 import type { VoteReply } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { compareRevisions } from '../../../src/core/revision.js';
+import { compareRevisions } from '../../../src/core/revision.ts';
 import {
   A,
   B,
@@ -13,8 +13,8 @@ import {
   L,
   peer,
   TIMING,
-} from '../../support/core/cluster.js';
-import { beat, candidate, leaderOf, requests, save, startNode } from '../../support/core/helpers.js';
+} from '../../support/core/cluster.ts';
+import { beat, candidate, leaderOf, requests, save, startNode } from '../../support/core/helpers.ts';
 
 describe('pre-vote', () => {
   /** Returns a node at term 5 that has just started a pre-vote round, together with the round's number. */

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { byAddress, byFile, Discovery, type Find, type FoundPeer } from 'raftbeat/discovery';
 import { afterEach, expect, test } from 'vitest';
-import { cleanups, rejection } from '../../support/transports/http.js';
+import { cleanups, rejection } from '../../support/transports/http.ts';
 
 /**
  * A `Discovery` whose lookups return `peers`, or throw `peers` if it is an error. This class also records the

@@ -1,11 +1,11 @@
 import { MemoryStore, RaftNode } from 'raftbeat';
 import { Discovery, follow } from 'raftbeat/discovery';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { L, TIMING } from '../../support/constants.js';
-import { slowTest } from '../../support/sweeps.js';
-import { Network, TestTransport } from '../../support/virtual/network.js';
-import { World } from '../../support/virtual/time.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { L, TIMING } from '../../support/constants.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { Network, TestTransport } from '../../support/virtual/network.ts';
+import { World } from '../../support/virtual/time.ts';
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });

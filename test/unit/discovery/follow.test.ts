@@ -1,8 +1,8 @@
 import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { Discovery, follow } from 'raftbeat/discovery';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { fakeTimers } from '../../support/fake-timers.js';
-import { cleanups, rejection } from '../../support/transports/http.js';
+import { fakeTimers } from '../../support/fake-timers.ts';
+import { cleanups, rejection } from '../../support/transports/http.ts';
 
 beforeEach(() => fakeTimers());
 

@@ -1,7 +1,7 @@
 import { RaftNode } from 'raftbeat';
 import { Discovery, type Find, follow } from 'raftbeat/discovery';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
+import { cleanups } from '../../support/cleanups.ts';
 
 let printed: string[];
 

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
-import { byAddress, bySrv, type DnsOptions } from '../../../src/discovery/find.js';
+import { byAddress, bySrv, type DnsOptions } from '../../../src/discovery/find.ts';
 
 vi.mock('node:fs/promises', () => ({ readFile: async () => 'search first broken later\noptions ndots:2\n' }));
 

@@ -1,11 +1,11 @@
 import { secretsFromEnv } from 'raftbeat/env';
 import { describe, expect, test, vi } from 'vitest';
-import { SECRET_VARIABLES } from '../../../src/env/parse.js';
-import { readSettings } from '../../../src/env/settings.js';
-import { cleanups } from '../../support/cleanups.js';
-import { BusEndpoint, SECRET } from '../../support/transports/bus.js';
-import { FAKE_BROKERS } from '../../support/transports/fake-brokers.js';
-import { Topic } from '../../support/transports/topic.js';
+import { SECRET_VARIABLES } from '../../../src/env/parse.ts';
+import { readSettings } from '../../../src/env/settings.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { BusEndpoint, SECRET } from '../../support/transports/bus.ts';
+import { FAKE_BROKERS } from '../../support/transports/fake-brokers.ts';
+import { Topic } from '../../support/transports/topic.ts';
 
 const warningsOf = (env: Record<string, string>, options = {}) =>
   readSettings(env, { ip: 'a', members: ['a'], transport: new Topic().transport(options) }).warnings;

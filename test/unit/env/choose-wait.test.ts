@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { readSettings } from '../../../src/env/settings.js';
-import { chooseWait } from '../../../src/env/wait.js';
+import { readSettings } from '../../../src/env/settings.ts';
+import { chooseWait } from '../../../src/env/wait.ts';
 
 test('a node without addresses waits for an earlier process, but a cluster member with a warning does not', () => {
   const env = { RAFTBEAT_MEMBERS: '127.0.0.1:1', RAFTBEAT_DATA_DIR: '$HOME' };

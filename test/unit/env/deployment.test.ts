@@ -4,9 +4,9 @@ import { MemoryNetwork } from 'raftbeat';
 import { type EnvOptions, fromEnv } from 'raftbeat/env';
 import { FileStore } from 'raftbeat/file';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { thrownBy } from '../../support/core/helpers.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { thrownBy } from '../../support/core/helpers.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const LAST = /\. For local development, set NODE_ENV=development in the command[^.]*$/;
 

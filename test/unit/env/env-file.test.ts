@@ -2,7 +2,7 @@
 import { inspect, parseEnv } from 'node:util';
 import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { checkEnvFile, type Environment } from '../../../src/env/env-file.js';
+import { checkEnvFile, type Environment } from '../../../src/env/env-file.ts';
 
 const SECRET = '0f1c9a7be2d84c0fa65b3e19d7c2a840';
 const NAMES = ['RAFTBEAT_MEMBERS', 'RAFTBEAT_SECRET', 'RAFTBEAT_DATA_DIR', 'NODE_ENV', 'NODE_APP_INSTANCE'];

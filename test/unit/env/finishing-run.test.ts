@@ -5,10 +5,10 @@ import { type Clock, MemoryStore, RaftError } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 import { schedule } from 'raftbeat/schedule';
 import { afterEach, expect, test, vi } from 'vitest';
-import { StopNotice } from '../../../src/env/stop-notice.js';
-import { cleanups } from '../../support/cleanups.js';
-import { gate } from '../../support/promises.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { StopNotice } from '../../../src/env/stop-notice.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { gate } from '../../support/promises.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 afterEach(() => void vi.unstubAllEnvs());
 

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { MemoryStore, type RaftNode, type RaftWarning } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { systemClock } from '../../../src/runtime/clock.js';
-import { freeAddresses } from '../../support/ports.js';
+import { systemClock } from '../../../src/runtime/clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
 
 const nodes: RaftNode[] = [];
 

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import { MemoryNetwork, MemoryStore } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 import { afterEach, expect, test, vi } from 'vitest';
-import { readSettings } from '../../../src/env/settings.js';
+import { readSettings } from '../../../src/env/settings.ts';
 
 const SECRET = 'the new secret of a cluster';
 const pem = (name: string) => readFileSync(new URL(`../../support/fixtures/tls/${name}`, import.meta.url));

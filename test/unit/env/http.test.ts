@@ -4,8 +4,8 @@ import { createServer } from 'node:http';
 import { MemoryStore } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 import { afterEach, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { freeAddresses } from '../../support/ports.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { freeAddresses } from '../../support/ports.ts';
 
 const [OLD, NEW] = ['the old secret of a cluster', 'the new secret of a cluster'];
 

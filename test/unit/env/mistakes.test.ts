@@ -2,11 +2,11 @@ import { writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { MemoryNetwork, MemoryStore } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { readSecrets } from '../../../src/env/parse.js';
-import { readSettings } from '../../../src/env/settings.js';
-import { ignoredVariables } from '../../../src/env/variables.js';
-import { cleanups } from '../../support/cleanups.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { readSecrets } from '../../../src/env/parse.ts';
+import { readSettings } from '../../../src/env/settings.ts';
+import { ignoredVariables } from '../../../src/env/variables.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const SECRET = '3f9c1a7be2d84056a1b2';
 const NODE = { RAFTBEAT_MEMBERS: '127.0.0.1:1' };

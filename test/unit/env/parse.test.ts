@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
-import { parseDuration, parseMembers, readSecrets } from '../../../src/env/parse.js';
+import { parseDuration, parseMembers, readSecrets } from '../../../src/env/parse.ts';
 
 test.each([
   'a:1,b:2',

@@ -3,10 +3,10 @@ import { resolve } from 'node:path';
 import { MemoryNetwork, MemoryStore } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { afterEach, expect, test, vi } from 'vitest';
-import { resolveBind } from '../../../src/env/address.js';
-import { readSettings } from '../../../src/env/settings.js';
-import { ignoredVariables } from '../../../src/env/variables.js';
-import { resolveOptions } from '../../../src/node/options.js';
+import { resolveBind } from '../../../src/env/address.ts';
+import { readSettings } from '../../../src/env/settings.ts';
+import { ignoredVariables } from '../../../src/env/variables.ts';
+import { resolveOptions } from '../../../src/node/options.ts';
 
 const RAFTBEAT_SECRET = 'a secret of some length';
 const CLUSTER = { RAFTBEAT_MEMBERS: 'a:1,b:1,c:1', RAFTBEAT_ADDRESS: 'b:1', RAFTBEAT_SECRET };

@@ -4,8 +4,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type Clock, MemoryStore, RaftError, type RaftWarning } from 'raftbeat';
 import { type EnvOptions, fromEnv } from 'raftbeat/env';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { World } from '../../support/virtual/time.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { World } from '../../support/virtual/time.ts';
 
 const STORE_IN_USE = new RaftError('STORE_IN_USE', 'the store is locked');
 const PORT_IN_USE = new RaftError('UNREACHABLE', 'cannot listen', { cause: { code: 'EADDRINUSE' } });

@@ -8,16 +8,16 @@ import { Replica, type ReplicaOptions } from 'raftbeat/replicas';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { readSettings } from '../../../src/env/settings.js';
-import { resolveHostOptions } from '../../../src/host/host-options.js';
-import { resolveOptions } from '../../../src/node/options.js';
-import { resolveSchedule } from '../../../src/schedule/options.js';
-import { settingsOf } from '../../../src/transports/http/options.js';
-import { cleanups } from '../../support/cleanups.js';
-import { freeAddress } from '../../support/ports.js';
-import { ask, client, member, rejection, SECRET, SNAPSHOT, serve } from '../../support/transports/http.js';
-import { TestStore } from '../../support/virtual/store.js';
-import { World } from '../../support/virtual/time.js';
+import { readSettings } from '../../../src/env/settings.ts';
+import { resolveHostOptions } from '../../../src/host/host-options.ts';
+import { resolveOptions } from '../../../src/node/options.ts';
+import { resolveSchedule } from '../../../src/schedule/options.ts';
+import { settingsOf } from '../../../src/transports/http/options.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { ask, client, member, rejection, SECRET, SNAPSHOT, serve } from '../../support/transports/http.ts';
+import { TestStore } from '../../support/virtual/store.ts';
+import { World } from '../../support/virtual/time.ts';
 
 /** Fails to compile unless every optional field of `Options` is named. */
 const optionsOf =

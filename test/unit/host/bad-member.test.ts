@@ -1,10 +1,10 @@
 // These tests bound outcomes, whichever rule produces them: one bad member of three must cost the others little.
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { seeds, sweepOr } from '../../support/sweeps.js';
-import { LOSE, type Treatment } from '../../support/virtual/network.js';
-import { PREFERS_A, Workload, type WorkloadOptions } from '../../support/virtual/workload.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { seeds, sweepOr } from '../../support/sweeps.ts';
+import { LOSE, type Treatment } from '../../support/virtual/network.ts';
+import { PREFERS_A, Workload, type WorkloadOptions } from '../../support/virtual/workload.ts';
 
 forbidUnhandledRejections();
 

@@ -1,13 +1,13 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type PlannedTransfer, planTransfers } from '../../../src/host/balance.js';
-import type { GroupDriver } from '../../../src/host/group-driver.js';
-import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { SEED } from '../../support/messages.js';
-import { slowTest } from '../../support/sweeps.js';
-import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
-import { LOSE } from '../../support/virtual/network.js';
+import { type PlannedTransfer, planTransfers } from '../../../src/host/balance.ts';
+import type { GroupDriver } from '../../../src/host/group-driver.ts';
+import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.ts';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { SEED } from '../../support/messages.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.ts';
+import { LOSE } from '../../support/virtual/network.ts';
 
 checkHosts();
 

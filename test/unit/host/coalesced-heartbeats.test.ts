@@ -1,12 +1,12 @@
 import type { RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { BeatsReply } from '../../../src/wire/replies.js';
-import { A, B, C, H, IN_USE, L } from '../../support/constants.js';
-import { settle } from '../../support/promises.js';
-import { slowTest } from '../../support/sweeps.js';
-import { checkHosts, HostCluster, leads, namesOf } from '../../support/virtual/host-cluster.js';
-import { LOSE } from '../../support/virtual/network.js';
-import { beats, peer } from '../../support/virtual/requests.js';
+import type { BeatsReply } from '../../../src/wire/replies.ts';
+import { A, B, C, H, IN_USE, L } from '../../support/constants.ts';
+import { settle } from '../../support/promises.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { checkHosts, HostCluster, leads, namesOf } from '../../support/virtual/host-cluster.ts';
+import { LOSE } from '../../support/virtual/network.ts';
+import { beats, peer } from '../../support/virtual/requests.ts';
 
 checkHosts();
 

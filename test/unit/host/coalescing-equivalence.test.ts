@@ -1,10 +1,10 @@
 import * as fc from 'fast-check';
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, CoreNode, IN_USE, L, peer } from '../../support/core/cluster.js';
-import { beat, candidate, leaderOf } from '../../support/core/helpers.js';
-import { SEED } from '../../support/messages.js';
-import { sweepOr } from '../../support/sweeps.js';
+import { A, B, C, CoreNode, IN_USE, L, peer } from '../../support/core/cluster.ts';
+import { beat, candidate, leaderOf } from '../../support/core/helpers.ts';
+import { SEED } from '../../support/messages.ts';
+import { sweepOr } from '../../support/sweeps.ts';
 
 /**
  * Checks the property that CoalescedHeartbeats relies on. A host may defer the heartbeats and replies for a

@@ -1,11 +1,11 @@
 import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { RaftCore } from '../../../src/core/core.js';
-import { type GroupCallbacks, GroupDriver } from '../../../src/host/group-driver.js';
-import { CoalescedHeartbeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
-import { RemoteLeader } from '../../../src/host/heartbeats/remote-leader.js';
-import type { HostDriver } from '../../../src/host/host-driver.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
+import type { RaftCore } from '../../../src/core/core.ts';
+import { type GroupCallbacks, GroupDriver } from '../../../src/host/group-driver.ts';
+import { CoalescedHeartbeats } from '../../../src/host/heartbeats/coalesced-heartbeats.ts';
+import { RemoteLeader } from '../../../src/host/heartbeats/remote-leader.ts';
+import type { HostDriver } from '../../../src/host/host-driver.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
 
 forbidUnhandledRejections();
 

@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { DeadlineHeap, type HeapItem } from '../../../src/host/deadline-heap.js';
-import { SEED } from '../../support/messages.js';
-import { sweepOr } from '../../support/sweeps.js';
+import { DeadlineHeap, type HeapItem } from '../../../src/host/deadline-heap.ts';
+import { SEED } from '../../support/messages.ts';
+import { sweepOr } from '../../support/sweeps.ts';
 
 type Step =
   | { readonly does: 'set'; readonly item: number; readonly due: number }

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { voterExcuses, voterProblems } from '../../../src/runtime/gate/voters.js';
-import { MAX_LEADERLESS } from '../../../src/wire/group-report.js';
-import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
-import { A, B, C, L } from '../../support/constants.js';
-import { slowTest, sweep, sweepOr } from '../../support/sweeps.js';
-import { checkHosts, HostCluster, namesOf } from '../../support/virtual/host-cluster.js';
-import { LOSE } from '../../support/virtual/network.js';
+import { voterExcuses, voterProblems } from '../../../src/runtime/gate/voters.ts';
+import { MAX_LEADERLESS } from '../../../src/wire/group-report.ts';
+import { decodeVotingStatus } from '../../../src/wire/voting-status.ts';
+import { A, B, C, L } from '../../support/constants.ts';
+import { slowTest, sweep, sweepOr } from '../../support/sweeps.ts';
+import { checkHosts, HostCluster, namesOf } from '../../support/virtual/host-cluster.ts';
+import { LOSE } from '../../support/virtual/network.ts';
 
 checkHosts();
 

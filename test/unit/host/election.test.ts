@@ -1,12 +1,12 @@
 import type { Member } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { Beats, GroupRequests } from '../../../src/core/messages.js';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { outcome } from '../../support/promises.js';
-import { slowTest, sweepOr } from '../../support/sweeps.js';
-import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
-import { LOSE } from '../../support/virtual/network.js';
-import { beats } from '../../support/virtual/requests.js';
+import type { Beats, GroupRequests } from '../../../src/core/messages.ts';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { outcome } from '../../support/promises.ts';
+import { slowTest, sweepOr } from '../../support/sweeps.ts';
+import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.ts';
+import { LOSE } from '../../support/virtual/network.ts';
+import { beats } from '../../support/virtual/requests.ts';
 
 checkHosts();
 

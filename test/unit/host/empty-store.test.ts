@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import type { BeatsReply } from '../../../src/wire/replies.js';
-import { A, B, C, L } from '../../support/constants.js';
-import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
+import type { BeatsReply } from '../../../src/wire/replies.ts';
+import { A, B, C, L } from '../../support/constants.ts';
+import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.ts';
 
 checkHosts();
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
-import { A, L } from '../../support/constants.js';
+import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.ts';
+import { A, L } from '../../support/constants.ts';
 
 describe('when a follower host replies to a heartbeat', () => {
   const answer = (fields: { process?: number; sentAt?: number; version?: number }) => ({

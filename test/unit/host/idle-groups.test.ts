@@ -1,10 +1,10 @@
 import { RaftCore } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
-import { leaseMs, resolveTiming } from '../../../src/core/timing.js';
-import { A, B, C, H, L, TIMING } from '../../support/constants.js';
-import { slowTest } from '../../support/sweeps.js';
-import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
-import { LOSE } from '../../support/virtual/network.js';
+import { leaseMs, resolveTiming } from '../../../src/core/timing.ts';
+import { A, B, C, H, L, TIMING } from '../../support/constants.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.ts';
+import { LOSE } from '../../support/virtual/network.ts';
 
 checkHosts();
 

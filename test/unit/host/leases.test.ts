@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L, LATENCY, LEASE } from '../../support/constants.js';
-import { sweepOr } from '../../support/sweeps.js';
-import { checkHosts, HostCluster, leads, type Site } from '../../support/virtual/host-cluster.js';
-import { LOSE } from '../../support/virtual/network.js';
+import { A, B, C, H, L, LATENCY, LEASE } from '../../support/constants.ts';
+import { sweepOr } from '../../support/sweeps.ts';
+import { checkHosts, HostCluster, leads, type Site } from '../../support/virtual/host-cluster.ts';
+import { LOSE } from '../../support/virtual/network.ts';
 
 checkHosts();
 

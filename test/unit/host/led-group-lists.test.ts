@@ -1,10 +1,10 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { Beats } from '../../../src/core/messages.js';
-import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
-import { RemoteLeader } from '../../../src/host/heartbeats/remote-leader.js';
-import { A, L } from '../../support/constants.js';
-import { SEED } from '../../support/messages.js';
+import type { Beats } from '../../../src/core/messages.ts';
+import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.ts';
+import { RemoteLeader } from '../../../src/host/heartbeats/remote-leader.ts';
+import { A, L } from '../../support/constants.ts';
+import { SEED } from '../../support/messages.ts';
 
 function beats(fields: Partial<Beats>): Beats {
   return {

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, IN_USE, L } from '../../support/constants.js';
-import { outcome, settle } from '../../support/promises.js';
-import { slowTest } from '../../support/sweeps.js';
-import { checkHosts, HostCluster, leads, type Site } from '../../support/virtual/host-cluster.js';
-import { LOSE } from '../../support/virtual/network.js';
-import { vote } from '../../support/virtual/requests.js';
+import { A, B, C, H, IN_USE, L } from '../../support/constants.ts';
+import { outcome, settle } from '../../support/promises.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { checkHosts, HostCluster, leads, type Site } from '../../support/virtual/host-cluster.ts';
+import { LOSE } from '../../support/virtual/network.ts';
+import { vote } from '../../support/virtual/requests.ts';
 
 checkHosts();
 

@@ -1,9 +1,9 @@
 import type { RaftGroup } from 'raftbeat/host';
 import { describe, expect, test } from 'vitest';
-import { A, B, L } from '../../support/constants.js';
-import { untilAborted } from '../../support/jobs/clusters.js';
-import { settle } from '../../support/promises.js';
-import { HostCluster } from '../../support/virtual/host-cluster.js';
+import { A, B, L } from '../../support/constants.ts';
+import { untilAborted } from '../../support/jobs/clusters.ts';
+import { settle } from '../../support/promises.ts';
+import { HostCluster } from '../../support/virtual/host-cluster.ts';
 
 const CALLBACKS: Record<string, (group: RaftGroup, callback: () => void) => unknown> = {
   job: (group, callback) => group.whileLeader((context) => untilAborted(context).then(callback)),

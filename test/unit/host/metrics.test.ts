@@ -1,8 +1,8 @@
 import type { HostMetrics } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { A, B, C, H, L, LATENCY } from '../../support/constants.js';
-import { Deployment } from '../../support/virtual/deployment.js';
-import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
+import { A, B, C, H, L, LATENCY } from '../../support/constants.ts';
+import { Deployment } from '../../support/virtual/deployment.ts';
+import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.ts';
 
 checkHosts();
 

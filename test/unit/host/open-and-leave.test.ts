@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { gate } from '../../support/promises.js';
-import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
-import { vote } from '../../support/virtual/requests.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { gate } from '../../support/promises.ts';
+import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.ts';
+import { vote } from '../../support/virtual/requests.ts';
 
 checkHosts();
 

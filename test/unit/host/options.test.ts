@@ -1,10 +1,10 @@
 import { MemoryNetwork, MemoryTransport } from 'raftbeat';
 import { RaftHost, type RaftHostOptions } from 'raftbeat/host';
 import { describe, expect, test } from 'vitest';
-import { resolveHostOptions } from '../../../src/host/host-options.js';
-import { A, B, C } from '../../support/constants.js';
-import { thrownBy } from '../../support/core/helpers.js';
-import { TestGroupStore } from '../../support/virtual/host-cluster.js';
+import { resolveHostOptions } from '../../../src/host/host-options.ts';
+import { A, B, C } from '../../support/constants.ts';
+import { thrownBy } from '../../support/core/helpers.ts';
+import { TestGroupStore } from '../../support/virtual/host-cluster.ts';
 
 const transport = new MemoryTransport(new MemoryNetwork());
 const GIVEN: RaftHostOptions = { ip: A, members: [A, B, C], transport };

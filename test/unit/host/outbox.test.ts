@@ -1,17 +1,17 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { Beats, GroupRequests } from '../../../src/core/messages.js';
-import { resolveTiming } from '../../../src/core/timing.js';
-import type { GroupDriver, RunningHost } from '../../../src/host/group-driver.js';
-import type { HostDriver } from '../../../src/host/host-driver.js';
-import { Outbox } from '../../../src/host/outbox.js';
-import type { RpcClient } from '../../../src/runtime/driving/rpc-client.js';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { settle } from '../../support/promises.js';
-import { slowTest } from '../../support/sweeps.js';
-import { checkHosts, HostCluster, leads, namesOf } from '../../support/virtual/host-cluster.js';
-import { HOLD } from '../../support/virtual/network.js';
-import { peer } from '../../support/virtual/requests.js';
+import type { Beats, GroupRequests } from '../../../src/core/messages.ts';
+import { resolveTiming } from '../../../src/core/timing.ts';
+import type { GroupDriver, RunningHost } from '../../../src/host/group-driver.ts';
+import type { HostDriver } from '../../../src/host/host-driver.ts';
+import { Outbox } from '../../../src/host/outbox.ts';
+import type { RpcClient } from '../../../src/runtime/driving/rpc-client.ts';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { settle } from '../../support/promises.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { checkHosts, HostCluster, leads, namesOf } from '../../support/virtual/host-cluster.ts';
+import { HOLD } from '../../support/virtual/network.ts';
+import { peer } from '../../support/virtual/requests.ts';
 
 checkHosts();
 

@@ -1,7 +1,7 @@
 import { recoverGroups } from 'raftbeat/host';
 import { expect, test } from 'vitest';
-import { A, B, C, IN_USE } from '../../support/constants.js';
-import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
+import { A, B, C, IN_USE } from '../../support/constants.ts';
+import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.ts';
 
 checkHosts();
 

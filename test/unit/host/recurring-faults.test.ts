@@ -1,7 +1,7 @@
 import { describe, test } from 'vitest';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { seeds, slowTest } from '../../support/sweeps.js';
-import { RecurringFaults } from '../../support/virtual/recurring-faults.js';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { seeds, slowTest } from '../../support/sweeps.ts';
+import { RecurringFaults } from '../../support/virtual/recurring-faults.ts';
 
 forbidUnhandledRejections();
 

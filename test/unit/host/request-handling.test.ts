@@ -1,9 +1,9 @@
 import type { RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C } from '../../support/constants.js';
-import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
-import { beat, beats, peer, vote } from '../../support/virtual/requests.js';
+import { A, B, C } from '../../support/constants.ts';
+import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
+import { beat, beats, peer, vote } from '../../support/virtual/requests.ts';
 
 checkHosts();
 

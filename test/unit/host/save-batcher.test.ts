@@ -1,8 +1,8 @@
 import { RaftError, type StoredState } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { SaveBatcher } from '../../../src/host/save-batcher.js';
-import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
-import { TestGroupStore } from '../../support/virtual/host-cluster.js';
+import { SaveBatcher } from '../../../src/host/save-batcher.ts';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.ts';
+import { TestGroupStore } from '../../support/virtual/host-cluster.ts';
 
 forbidUnhandledRejections();
 

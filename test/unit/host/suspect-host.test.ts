@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { slowTest } from '../../support/sweeps.js';
-import { LOSE } from '../../support/virtual/network.js';
-import { PREFERS_A, Workload, type WorkloadOptions } from '../../support/virtual/workload.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { LOSE } from '../../support/virtual/network.ts';
+import { PREFERS_A, Workload, type WorkloadOptions } from '../../support/virtual/workload.ts';
 
 forbidUnhandledRejections();
 

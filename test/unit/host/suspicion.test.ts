@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { type HostReport, Suspicion } from '../../../src/host/suspicion.js';
-import { L } from '../../support/constants.js';
+import { type HostReport, Suspicion } from '../../../src/host/suspicion.ts';
+import { L } from '../../support/constants.ts';
 
 /** A `Suspicion` of a host that leads five groups. Times are in election timeouts. */
 function watch() {

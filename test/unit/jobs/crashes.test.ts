@@ -2,9 +2,9 @@ import type { RaftNode, StopOptions } from 'raftbeat';
 import type { RaftGroup, RaftHost } from 'raftbeat/host';
 import type { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { hang } from '../../support/schedules/schedule-cluster.js';
+import { L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { hang } from '../../support/schedules/schedule-cluster.ts';
 import {
   EVERY_MINUTE,
   elected,
@@ -12,8 +12,8 @@ import {
   KINDS,
   type Kind,
   type Service,
-} from '../../support/schedules/service.js';
-import { RUNS_ALL } from '../../support/sweeps.js';
+} from '../../support/schedules/service.ts';
+import { RUNS_ALL } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

@@ -1,9 +1,9 @@
 import { expect, test, vi } from 'vitest';
-import { resolveTiming } from '../../../src/core/timing.js';
-import { systemClock } from '../../../src/runtime/clock.js';
-import { Handover } from '../../../src/runtime/jobs/handover.js';
-import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
-import { gate, settle } from '../../support/promises.js';
+import { resolveTiming } from '../../../src/core/timing.ts';
+import { systemClock } from '../../../src/runtime/clock.ts';
+import { Handover } from '../../../src/runtime/jobs/handover.ts';
+import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.ts';
+import { gate, settle } from '../../support/promises.ts';
 
 /** A clock whose timers never fire. */
 const frozen = { ...systemClock, setTimer: () => () => {} };

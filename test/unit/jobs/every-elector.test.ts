@@ -1,11 +1,11 @@
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
-import { L } from '../../support/constants.js';
-import { HANDOVER_MS, PEER_CLUSTERS } from '../../support/jobs/clusters.js';
-import { jobSuite } from '../../support/jobs/suite.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { sweep } from '../../support/sweeps.js';
-import { World } from '../../support/virtual/time.js';
+import { L } from '../../support/constants.ts';
+import { HANDOVER_MS, PEER_CLUSTERS } from '../../support/jobs/clusters.ts';
+import { jobSuite } from '../../support/jobs/suite.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { sweep } from '../../support/sweeps.ts';
+import { World } from '../../support/virtual/time.ts';
 
 forbidUnhandledRejections();
 

@@ -4,9 +4,9 @@ import { Replica } from 'raftbeat/replicas';
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
-import { encodeEntry } from '../../../src/replicas/lease-entry.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { gate, settle } from '../../support/promises.js';
+import { encodeEntry } from '../../../src/replicas/lease-entry.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { gate, settle } from '../../support/promises.ts';
 
 /** Only the real clock enables the warning, so the lease and the handover must outlast a pause of this process. */
 const TIMING = { leaderTimeoutMs: PATIENCE_MS, handoverMs: PATIENCE_MS };

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { JobFailover } from '../../../src/runtime/jobs/job-failover.js';
-import { isGoodRun, Turns } from '../../../src/runtime/jobs/turns.js';
-import { A, B, C, L } from '../../support/constants.js';
-import { FakeOwner } from '../../support/jobs/fake-owner.js';
+import { JobFailover } from '../../../src/runtime/jobs/job-failover.ts';
+import { isGoodRun, Turns } from '../../../src/runtime/jobs/turns.ts';
+import { A, B, C, L } from '../../support/constants.ts';
+import { FakeOwner } from '../../support/jobs/fake-owner.ts';
 
 const D = 'd:1';
 const { timing } = new FakeOwner().options;

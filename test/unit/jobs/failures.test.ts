@@ -1,12 +1,12 @@
 import { type LeaderContext, RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { delayTransferReplies, PEER_CLUSTERS } from '../../support/jobs/clusters.js';
-import { startCluster } from '../../support/jobs/suite.js';
-import { outcome, settle } from '../../support/promises.js';
-import { sweep } from '../../support/sweeps.js';
-import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { delayTransferReplies, PEER_CLUSTERS } from '../../support/jobs/clusters.ts';
+import { startCluster } from '../../support/jobs/suite.ts';
+import { outcome, settle } from '../../support/promises.ts';
+import { sweep } from '../../support/sweeps.ts';
+import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 checkHosts();
 

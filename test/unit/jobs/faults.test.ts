@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import type { Task, TaskHooks } from '../../../src/runtime/jobs/types.js';
-import { A, B, L } from '../../support/constants.js';
-import { FakeOwner } from '../../support/jobs/fake-owner.js';
-import { forbidUnhandledRejections, gate, settle } from '../../support/promises.js';
+import type { Task, TaskHooks } from '../../../src/runtime/jobs/types.ts';
+import { A, B, L } from '../../support/constants.ts';
+import { FakeOwner } from '../../support/jobs/fake-owner.ts';
+import { forbidUnhandledRejections, gate, settle } from '../../support/promises.ts';
 
 forbidUnhandledRejections();
 

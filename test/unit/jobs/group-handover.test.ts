@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { delayTransferReplies, groupCluster } from '../../support/jobs/clusters.js';
-import { startCluster } from '../../support/jobs/suite.js';
-import { outcome, settle } from '../../support/promises.js';
-import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { delayTransferReplies, groupCluster } from '../../support/jobs/clusters.ts';
+import { startCluster } from '../../support/jobs/suite.ts';
+import { outcome, settle } from '../../support/promises.ts';
+import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.ts';
 
 checkHosts();
 

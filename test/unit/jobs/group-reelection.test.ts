@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { gate, outcome } from '../../support/promises.js';
-import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { gate, outcome } from '../../support/promises.ts';
+import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.ts';
 
 checkHosts();
 

@@ -1,9 +1,9 @@
 import type { LeaderContext } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { untilAborted } from '../../support/jobs/clusters.js';
-import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
-import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { untilAborted } from '../../support/jobs/clusters.ts';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.ts';
+import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

@@ -1,10 +1,10 @@
 import type { PeerSnapshot } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, DEADLINE, H, L, LATENCY, LEASE } from '../../support/constants.js';
-import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
-import { HOLD, LOSE } from '../../support/virtual/network.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
-import { beat } from '../../support/virtual/requests.js';
+import { A, B, C, DEADLINE, H, L, LATENCY, LEASE } from '../../support/constants.ts';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.ts';
+import { HOLD, LOSE } from '../../support/virtual/network.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
+import { beat } from '../../support/virtual/requests.ts';
 
 forbidUnhandledRejections();
 

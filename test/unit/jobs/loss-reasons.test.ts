@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from 'vitest';
-import { L } from '../../support/constants.js';
-import { untilAborted } from '../../support/jobs/clusters.js';
-import { fail, hang } from '../../support/schedules/schedule-cluster.js';
-import { elected, KINDS, type Kind } from '../../support/schedules/service.js';
+import { L } from '../../support/constants.ts';
+import { untilAborted } from '../../support/jobs/clusters.ts';
+import { fail, hang } from '../../support/schedules/schedule-cluster.ts';
+import { elected, KINDS, type Kind } from '../../support/schedules/service.ts';
 
 async function withLog(kind: Kind) {
   const info = vi.fn();

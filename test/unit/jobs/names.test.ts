@@ -3,17 +3,17 @@ import { RaftHost } from 'raftbeat/host';
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { Job } from '../../../src/runtime/jobs/job.js';
-import { L } from '../../support/constants.js';
+import { Job } from '../../../src/runtime/jobs/job.ts';
+import { L } from '../../support/constants.ts';
 import {
   type CreateCluster,
   type JobMember,
   PEER_CLUSTERS,
   untilAborted,
-} from '../../support/jobs/clusters.js';
-import { startCluster } from '../../support/jobs/suite.js';
-import { settle } from '../../support/promises.js';
-import { World } from '../../support/virtual/time.js';
+} from '../../support/jobs/clusters.ts';
+import { startCluster } from '../../support/jobs/suite.ts';
+import { settle } from '../../support/promises.ts';
+import { World } from '../../support/virtual/time.ts';
 
 const doNothing = (): void => {};
 const poll = (): never => {

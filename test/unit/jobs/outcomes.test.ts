@@ -1,9 +1,9 @@
 // Transcripts record what the policy for failed jobs does in chosen stories. This test states what users need from
 // it in every short story: a job ends up on an instance where it works, and leadership then stays there.
 import { describe, expect, test } from 'vitest';
-import { Story } from '../../support/jobs/story.js';
-import { KINDS, type Kind } from '../../support/schedules/service.js';
-import { slowTest, sweep } from '../../support/sweeps.js';
+import { Story } from '../../support/jobs/story.ts';
+import { KINDS, type Kind } from '../../support/schedules/service.ts';
+import { slowTest, sweep } from '../../support/sweeps.ts';
 
 const FAULTS = [
   'break poller leader',

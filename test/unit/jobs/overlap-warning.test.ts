@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { gate } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { elected } from '../../support/schedules/service.js';
+import { gate } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { elected } from '../../support/schedules/service.ts';
 
 test.each(kindsOr('replicas'))(
   'on %s, a follower warns every minute until its former job ends',

@@ -1,10 +1,10 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { expect, test } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { nodeCluster } from '../../support/jobs/clusters.js';
-import { startCluster } from '../../support/jobs/suite.js';
-import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { nodeCluster } from '../../support/jobs/clusters.ts';
+import { startCluster } from '../../support/jobs/suite.ts';
+import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { L } from '../../support/constants.js';
-import { FakeOwner } from '../../support/jobs/fake-owner.js';
+import { L } from '../../support/constants.ts';
+import { FakeOwner } from '../../support/jobs/fake-owner.ts';
 
 test.each([
   ['an idle schedule lets the handovers keep their pace', null, 6],

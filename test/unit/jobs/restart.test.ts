@@ -4,8 +4,8 @@ import { Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { L } from '../../support/constants.js';
-import { World } from '../../support/virtual/time.js';
+import { L } from '../../support/constants.ts';
+import { World } from '../../support/virtual/time.ts';
 
 describe.each([
   ['a node', (options: object) => new RaftNode({ ip: 'a', ...options })],

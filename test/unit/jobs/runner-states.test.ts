@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { Waiters } from '../../../src/runtime/waiters.js';
-import { B, H, L } from '../../support/constants.js';
-import { FakeOwner } from '../../support/jobs/fake-owner.js';
-import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.js';
+import { Waiters } from '../../../src/runtime/waiters.ts';
+import { B, H, L } from '../../support/constants.ts';
+import { FakeOwner } from '../../support/jobs/fake-owner.ts';
+import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.ts';
 
 forbidUnhandledRejections();
 

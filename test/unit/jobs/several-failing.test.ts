@@ -1,9 +1,9 @@
 // A mailer with `retry` fails on every instance, and a poller beside it breaks on some.
 import type { LeaderContext } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { L } from '../../support/constants.js';
-import { type Instance, type Kind, Service } from '../../support/schedules/service.js';
-import { sweep, sweepOr } from '../../support/sweeps.js';
+import { L } from '../../support/constants.ts';
+import { type Instance, type Kind, Service } from '../../support/schedules/service.ts';
+import { sweep, sweepOr } from '../../support/sweeps.ts';
 
 const SEVERAL =
   /Several jobs are failing here.*restart or stop this instance\. .*examples\/recipes\/roles\.ts$/;

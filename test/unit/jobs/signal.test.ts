@@ -1,9 +1,9 @@
 import type { LeaderContext, RaftNode } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import { Leadership } from '../../../src/runtime/jobs/lease-signal.js';
-import { A, B, C, L } from '../../support/constants.js';
-import { forbidUnhandledRejections, settle } from '../../support/promises.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { Leadership } from '../../../src/runtime/jobs/lease-signal.ts';
+import { A, B, C, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections, settle } from '../../support/promises.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { fail } from '../../support/schedules/schedule-cluster.js';
-import { HostCluster } from '../../support/virtual/host-cluster.js';
-import { electedCluster, NodeCluster } from '../../support/virtual/node-cluster.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { fail } from '../../support/schedules/schedule-cluster.ts';
+import { HostCluster } from '../../support/virtual/host-cluster.ts';
+import { electedCluster, NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 test('a failed job reaches a voter whose round trip spans several heartbeats', async () => {
   const { cluster, leader, followers } = await electedCluster({ heartbeatMs: 30 });

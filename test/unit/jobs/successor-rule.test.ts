@@ -2,14 +2,14 @@
 import type { Elector, RaftNode } from 'raftbeat';
 import type { RaftGroup } from 'raftbeat/host';
 import { describe, expect, test } from 'vitest';
-import { H, L } from '../../support/constants.js';
-import { untilAborted } from '../../support/jobs/clusters.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { sweepOr } from '../../support/sweeps.js';
-import { HostCluster } from '../../support/virtual/host-cluster.js';
-import { LOSE, type Network } from '../../support/virtual/network.js';
-import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js';
-import { ReplicaCluster } from '../../support/virtual/replica-cluster.js';
+import { H, L } from '../../support/constants.ts';
+import { untilAborted } from '../../support/jobs/clusters.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { sweepOr } from '../../support/sweeps.ts';
+import { HostCluster } from '../../support/virtual/host-cluster.ts';
+import { LOSE, type Network } from '../../support/virtual/network.ts';
+import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.ts';
+import { ReplicaCluster } from '../../support/virtual/replica-cluster.ts';
 
 forbidUnhandledRejections();
 

@@ -1,9 +1,9 @@
 import type { Logger, Member } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { HostCluster, leads } from '../../support/virtual/host-cluster.js';
-import { LOSE } from '../../support/virtual/network.js';
-import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { HostCluster, leads } from '../../support/virtual/host-cluster.ts';
+import { LOSE } from '../../support/virtual/network.ts';
+import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.ts';
 
 const [BACKUP, PREFERRED, LEADER] = [A, B, C];
 const MEMBERS: readonly Member[] = [BACKUP, PREFERRED, LEADER].map((ip, at) => ({ ip, priority: at + 1 }));

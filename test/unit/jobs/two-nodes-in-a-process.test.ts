@@ -1,9 +1,9 @@
 // All nodes of a process share the async context that tells which job has called `stop()` or `resign()`.
 import { outsideJob } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { A, B, L } from '../../support/constants.js';
-import { gate, outcome } from '../../support/promises.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { A, B, L } from '../../support/constants.ts';
+import { gate, outcome } from '../../support/promises.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 /** Starts two single-node clusters. Their clocks then stand still, so `handoverMs` never passes. */
 async function twoLeaders() {

@@ -1,10 +1,10 @@
 import { type LeaderContext, RaftError, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.js';
-import { slowTest } from '../../support/sweeps.js';
-import { HOLD } from '../../support/virtual/network.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { HOLD } from '../../support/virtual/network.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

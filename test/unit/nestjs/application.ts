@@ -2,9 +2,9 @@ import { Logger, Module, type ModuleMetadata, type Type } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { RaftbeatModule, type RaftbeatOptions } from 'raftbeat/nestjs';
 import { vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { A } from '../../support/constants.js';
-import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { A } from '../../support/constants.ts';
+import { ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
 
 export const EVERY_TEN_SECONDS = '*/10 * * * * *';
 

@@ -9,9 +9,9 @@ import {
 import { cancelRun } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
-import { findRegistration } from '../../../src/schedule/registration.js';
-import { fail, START, untilAborted } from '../../support/schedules/schedule-cluster.js';
-import { Application, EVERY_TEN_SECONDS, reports } from './application.js';
+import { findRegistration } from '../../../src/schedule/registration.ts';
+import { fail, START, untilAborted } from '../../support/schedules/schedule-cluster.ts';
+import { Application, EVERY_TEN_SECONDS, reports } from './application.ts';
 
 async function registered(options?: ScheduledMethodOptions, schedules?: RaftbeatOptions['schedules']) {
   const app = new Application();

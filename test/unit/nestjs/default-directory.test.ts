@@ -1,9 +1,9 @@
 import type { RaftNode } from 'raftbeat';
 import { ELECTOR, RaftbeatModule } from 'raftbeat/nestjs';
 import { expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { Application, moduleOf, setEnv } from './application.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { Application, moduleOf, setEnv } from './application.ts';
 
 /** Boots plain `forRoot()` without `NODE_ENV`, in a new working directory. */
 async function boot(directoryIn: (folder: string) => string) {

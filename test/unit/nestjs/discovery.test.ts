@@ -1,7 +1,7 @@
 import { Controller, Injectable, type ModuleMetadata, mixin, Scope, SetMetadata } from '@nestjs/common';
 import { LeaderCron, WhileLeader } from 'raftbeat/nestjs';
 import { expect, test, vi } from 'vitest';
-import { Application, decorate, EVERY_TEN_SECONDS, moduleOf, reports } from './application.js';
+import { Application, decorate, EVERY_TEN_SECONDS, moduleOf, reports } from './application.ts';
 
 const cron = (name?: string) => LeaderCron(EVERY_TEN_SECONDS, { name });
 const renamed = (name: string, decorator: unknown) =>

@@ -1,8 +1,8 @@
 import { Logger } from '@nestjs/common';
 import { RaftError } from 'raftbeat';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { ModuleElector } from '../../../src/nestjs/elector.js';
-import { ElectorWatch } from '../../../src/nestjs/elector-watch.js';
+import type { ModuleElector } from '../../../src/nestjs/elector.ts';
+import { ElectorWatch } from '../../../src/nestjs/elector-watch.ts';
 
 function start(waitForLeader: () => Promise<void>) {
   vi.useFakeTimers();

@@ -1,7 +1,7 @@
 import { LeaderCron, LeaderInterval, type ScheduleContext } from 'raftbeat/nestjs';
 import { expect, test } from 'vitest';
-import { fail, START } from '../../support/schedules/schedule-cluster.js';
-import { Application, reports } from './application.js';
+import { fail, START } from '../../support/schedules/schedule-cluster.ts';
+import { Application, reports } from './application.ts';
 
 test.each([
   [LeaderInterval(20_000), [20, 40]],

@@ -3,11 +3,11 @@ import { RaftNode } from 'raftbeat';
 import { ELECTOR, type LeaderContext, LeaderCron, RaftbeatModule, WhileLeader } from 'raftbeat/nestjs';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
-import { Jobs } from '../../../src/nestjs/jobs.js';
-import { cleanups } from '../../support/cleanups.js';
-import { A } from '../../support/constants.js';
-import { delay, fail } from '../../support/schedules/schedule-cluster.js';
-import { Application, EVERY_TEN_SECONDS, moduleOf, reports, setEnv } from './application.js';
+import { Jobs } from '../../../src/nestjs/jobs.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { A } from '../../support/constants.ts';
+import { delay, fail } from '../../support/schedules/schedule-cluster.ts';
+import { Application, EVERY_TEN_SECONDS, moduleOf, reports, setEnv } from './application.ts';
 
 const scheduled = (job?: () => unknown) => ({ providers: [reports([LeaderCron(EVERY_TEN_SECONDS)], job)] });
 

@@ -6,8 +6,8 @@ import { Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { A, B } from '../../support/constants.js';
-import { Application, moduleOf, reports } from './application.js';
+import { A, B } from '../../support/constants.ts';
+import { Application, moduleOf, reports } from './application.ts';
 
 const NO_JOB = expect.stringMatching(/has no job.*priority: 0.*enabled: false/);
 

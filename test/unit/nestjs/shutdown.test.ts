@@ -3,10 +3,10 @@ import { ELECTOR, LeaderCron, RaftbeatModule } from 'raftbeat/nestjs';
 import type { ScheduleContext } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { gate, outcome } from '../../support/promises.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { Application, EVERY_TEN_SECONDS, moduleOf, reports, setEnv } from './application.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { gate, outcome } from '../../support/promises.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { Application, EVERY_TEN_SECONDS, moduleOf, reports, setEnv } from './application.ts';
 
 test('with plain forRoot(), a shutdown waits for a run, and does not abort it', async () => {
   const [folder, remove] = await makeDirectory();

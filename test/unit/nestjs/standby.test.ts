@@ -2,7 +2,7 @@ import { WhileLeader } from 'raftbeat/nestjs';
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
-import { Application, reports } from './application.js';
+import { Application, reports } from './application.ts';
 
 test('an application boots as a standby, and starts its job each time it may lead', async () => {
   const app = new Application();

@@ -1,9 +1,9 @@
 import { type DynamicModule, Module, type ModuleMetadata, Scope, type Type } from '@nestjs/common';
 import { ELECTOR, type LeaderContext, RaftbeatModule, WhileLeader } from 'raftbeat/nestjs';
 import { expect, test } from 'vitest';
-import { A } from '../../support/constants.js';
-import { delay } from '../../support/schedules/schedule-cluster.js';
-import { Application, moduleOf, reports } from './application.js';
+import { A } from '../../support/constants.ts';
+import { delay } from '../../support/schedules/schedule-cluster.ts';
+import { Application, moduleOf, reports } from './application.ts';
 
 const OWN_IMPORTS: ModuleMetadata = { imports: [moduleOf('DbModule', {})] };
 

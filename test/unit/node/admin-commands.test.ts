@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
-import { RaftController, withoutAdminCommands } from '../../../src/node/controller.js';
-import { A, B } from '../../support/constants.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { RaftController, withoutAdminCommands } from '../../../src/node/controller.ts';
+import { A, B } from '../../support/constants.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 test.each([{ type: 'resign' }, { type: 'members' }, { type: 'resign', to: 7, v: 99 }])(
   'withoutAdminCommands rejects %j as unauthorized, even if the command is malformed',

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

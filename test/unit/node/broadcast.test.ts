@@ -1,8 +1,8 @@
 import type { BroadcastOptions, RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, DEADLINE, H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { NodeCluster, type NodeClusterOptions, type Peer } from '../../support/virtual/node-cluster.js';
+import { A, B, C, DEADLINE, H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { NodeCluster, type NodeClusterOptions, type Peer } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

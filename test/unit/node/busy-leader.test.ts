@@ -1,9 +1,9 @@
 import { MemoryStore, type RaftNodeOptions } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { slowTest } from '../../support/sweeps.js';
-import { Deployment } from '../../support/virtual/deployment.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { Deployment } from '../../support/virtual/deployment.ts';
 
 forbidUnhandledRejections();
 

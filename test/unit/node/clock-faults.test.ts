@@ -1,11 +1,11 @@
 import { type Clock, type RaftError, RaftNode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, H, L, LATENCY, LEASE, TIMING } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { TestTransport } from '../../support/virtual/network.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
-import { peer } from '../../support/virtual/requests.js';
-import { TestStore } from '../../support/virtual/store.js';
+import { A, H, L, LATENCY, LEASE, TIMING } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { TestTransport } from '../../support/virtual/network.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
+import { peer } from '../../support/virtual/requests.ts';
+import { TestStore } from '../../support/virtual/store.ts';
 
 forbidUnhandledRejections();
 

@@ -12,15 +12,15 @@ import {
   type StateReply,
 } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import type { LateCalls } from '../../../src/node/controller.js';
-import { decodeWritesReply } from '../../../src/wire/data.js';
-import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../../../src/wire/decode.js';
-import { A, B, C, H, IN_USE, L, TIMING } from '../../support/constants.js';
-import { arbitraryRequest, SEED } from '../../support/messages.js';
-import { forbidUnhandledRejections, settle } from '../../support/promises.js';
-import { sweepOr } from '../../support/sweeps.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
-import { beat, peer } from '../../support/virtual/requests.js';
+import type { LateCalls } from '../../../src/node/controller.ts';
+import { decodeWritesReply } from '../../../src/wire/data.ts';
+import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../../../src/wire/decode.ts';
+import { A, B, C, H, IN_USE, L, TIMING } from '../../support/constants.ts';
+import { arbitraryRequest, SEED } from '../../support/messages.ts';
+import { forbidUnhandledRejections, settle } from '../../support/promises.ts';
+import { sweepOr } from '../../support/sweeps.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
+import { beat, peer } from '../../support/virtual/requests.ts';
 
 forbidUnhandledRejections();
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

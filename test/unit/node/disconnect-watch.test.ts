@@ -1,9 +1,9 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { DisconnectWatch } from '../../../src/node/disconnect-watch.js';
-import { A, B, C, H } from '../../support/constants.js';
-import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
-import { World } from '../../support/virtual/time.js';
+import { DisconnectWatch } from '../../../src/node/disconnect-watch.ts';
+import { A, B, C, H } from '../../support/constants.ts';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.ts';
+import { World } from '../../support/virtual/time.ts';
 
 forbidUnhandledRejections();
 

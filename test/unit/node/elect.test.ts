@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { L } from '../../support/constants.js';
-import { forbidUnhandledRejections, outcome } from '../../support/promises.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { L } from '../../support/constants.ts';
+import { forbidUnhandledRejections, outcome } from '../../support/promises.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

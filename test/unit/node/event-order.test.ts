@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
-import { beat } from '../../support/virtual/requests.js';
+import { L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
+import { beat } from '../../support/virtual/requests.ts';
 
 forbidUnhandledRejections();
 

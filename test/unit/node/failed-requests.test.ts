@@ -1,8 +1,8 @@
 // Failed requests do not show that a follower is down, so the leader must keep sending it batches.
 import { expect, test } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import type { Treatment } from '../../support/virtual/network.js';
-import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import type { Treatment } from '../../support/virtual/network.ts';
+import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.ts';
 
 const REJECT: Treatment = { does: 'reject', cause: new Error('not connected') };
 const FAILURES = 30;

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { A, B, C, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { seeds, sweep, sweepOr } from '../../support/sweeps.js';
-import { Deployment } from '../../support/virtual/deployment.js';
-import { LOSE } from '../../support/virtual/network.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { A, B, C, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { seeds, sweep, sweepOr } from '../../support/sweeps.ts';
+import { Deployment } from '../../support/virtual/deployment.ts';
+import { LOSE } from '../../support/virtual/network.ts';
 
 forbidUnhandledRejections();
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
-import { slowTest } from '../../support/sweeps.js';
-import { CARRY, HOLD, LOSE } from '../../support/virtual/network.js';
-import { type NodeCluster, type Peer, registryCluster } from '../../support/virtual/node-cluster.js';
+import { H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { CARRY, HOLD, LOSE } from '../../support/virtual/network.ts';
+import { type NodeCluster, type Peer, registryCluster } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

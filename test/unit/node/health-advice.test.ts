@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { sweep } from '../../support/sweeps.js';
-import { Deployment } from '../../support/virtual/deployment.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { sweep } from '../../support/sweeps.ts';
+import { Deployment } from '../../support/virtual/deployment.ts';
 
 forbidUnhandledRejections();
 

@@ -1,9 +1,9 @@
 import type { Elector, RaftNode, RaftWarning } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { gate, outcome } from '../../support/promises.js';
-import { HostCluster } from '../../support/virtual/host-cluster.js';
-import { electedCluster, NodeCluster, registryCluster } from '../../support/virtual/node-cluster.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { gate, outcome } from '../../support/promises.ts';
+import { HostCluster } from '../../support/virtual/host-cluster.ts';
+import { electedCluster, NodeCluster, registryCluster } from '../../support/virtual/node-cluster.ts';
 
 /** Records whom a subscriber is told to follow, with null for `leaderLost`. */
 function subscribe(raft: Elector): (string | null)[] {

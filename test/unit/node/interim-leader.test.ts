@@ -1,10 +1,10 @@
 import type { RaftNodeOptions } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { slowTest } from '../../support/sweeps.js';
-import { Deployment } from '../../support/virtual/deployment.js';
-import { LOSE } from '../../support/virtual/network.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { Deployment } from '../../support/virtual/deployment.ts';
+import { LOSE } from '../../support/virtual/network.ts';
 
 forbidUnhandledRejections();
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { L } from '../../support/constants.js';
-import { Service } from '../../support/schedules/service.js';
-import { LOSE } from '../../support/virtual/network.js';
+import { L } from '../../support/constants.ts';
+import { Service } from '../../support/schedules/service.ts';
+import { LOSE } from '../../support/virtual/network.ts';
 
 test.each(['nodes', 'groups'] as const)(
   'new %s soon elect a leader if each link loses its first message',

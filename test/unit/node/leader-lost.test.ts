@@ -1,10 +1,10 @@
 import type { Elector, Logger } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { groupCluster, nodeCluster, sleeper, untilAborted } from '../../support/jobs/clusters.js';
-import { HostCluster } from '../../support/virtual/host-cluster.js';
-import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.js';
-import { ReplicaCluster } from '../../support/virtual/replica-cluster.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { groupCluster, nodeCluster, sleeper, untilAborted } from '../../support/jobs/clusters.ts';
+import { HostCluster } from '../../support/virtual/host-cluster.ts';
+import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.ts';
+import { ReplicaCluster } from '../../support/virtual/replica-cluster.ts';
 
 const STEP_DOWN = ['LEADER > FOLLOWER', 'lost as FOLLOWER'];
 const FULL = new Error('ENOSPC');

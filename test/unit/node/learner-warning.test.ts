@@ -1,10 +1,10 @@
 import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { PatientClock } from '../../support/patient-clock.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { withLateMember } from '../../support/virtual/late-member.js';
-import type { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { PatientClock } from '../../support/patient-clock.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { withLateMember } from '../../support/virtual/late-member.ts';
+import type { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

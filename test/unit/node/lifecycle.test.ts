@@ -1,13 +1,13 @@
 import { RaftCore, RaftError, RaftNode } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import { Lifecycle } from '../../../src/runtime/lifecycle.js';
-import type { ExitSignals } from '../../../src/runtime/process/exit-signals.js';
-import { A, B, DEADLINE, H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.js';
-import { EVERY_MINUTE, elected } from '../../support/schedules/service.js';
-import { LOSE } from '../../support/virtual/network.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
-import { beat } from '../../support/virtual/requests.js';
+import { Lifecycle } from '../../../src/runtime/lifecycle.ts';
+import type { ExitSignals } from '../../../src/runtime/process/exit-signals.ts';
+import { A, B, DEADLINE, H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.ts';
+import { EVERY_MINUTE, elected } from '../../support/schedules/service.ts';
+import { LOSE } from '../../support/virtual/network.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
+import { beat } from '../../support/virtual/requests.ts';
 
 forbidUnhandledRejections();
 

@@ -1,9 +1,9 @@
 import { type RaftError, RaftNode, type RaftNodeEvents } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L, TIMING } from '../../support/constants.js';
-import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
-import { beat, peer } from '../../support/virtual/requests.js';
+import { A, B, C, L, TIMING } from '../../support/constants.ts';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
+import { beat, peer } from '../../support/virtual/requests.ts';
 
 forbidUnhandledRejections();
 

@@ -1,18 +1,18 @@
 import { MemoryStore } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { RaftError } from '../../../src/core/errors.js';
-import { RaftNode } from '../../../src/node/node.js';
-import type { RaftNodeOptions } from '../../../src/node/options.js';
-import type { RaftWarning } from '../../../src/runtime/health/warnings.js';
-import { HttpTransport } from '../../../src/transports/http/http.js';
-import { MemoryNetwork } from '../../../src/transports/memory.js';
-import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
-import { A, B, C, L } from '../../support/constants.js';
-import { PatientClock } from '../../support/patient-clock.js';
-import { freeAddress } from '../../support/ports.js';
-import { slowTest } from '../../support/sweeps.js';
-import { Deployment } from '../../support/virtual/deployment.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import type { RaftError } from '../../../src/core/errors.ts';
+import { RaftNode } from '../../../src/node/node.ts';
+import type { RaftNodeOptions } from '../../../src/node/options.ts';
+import type { RaftWarning } from '../../../src/runtime/health/warnings.ts';
+import { HttpTransport } from '../../../src/transports/http/http.ts';
+import { MemoryNetwork } from '../../../src/transports/memory.ts';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.ts';
+import { A, B, C, L } from '../../support/constants.ts';
+import { PatientClock } from '../../support/patient-clock.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { Deployment } from '../../support/virtual/deployment.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 const OWN = '127.0.0.1:7001';
 

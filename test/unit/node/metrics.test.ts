@@ -1,12 +1,12 @@
 import { type RaftMetrics, RaftNode, type SentMetrics } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { RaftController } from '../../../src/node/controller.js';
-import { A, B, C, DEADLINE, H, L, LATENCY, LEASE } from '../../support/constants.js';
-import { forbidUnhandledRejections, gate, settle } from '../../support/promises.js';
-import { withLateMember } from '../../support/virtual/late-member.js';
-import { LOSE, type Treatment } from '../../support/virtual/network.js';
-import { electedCluster, NodeCluster } from '../../support/virtual/node-cluster.js';
-import { beat } from '../../support/virtual/requests.js';
+import { RaftController } from '../../../src/node/controller.ts';
+import { A, B, C, DEADLINE, H, L, LATENCY, LEASE } from '../../support/constants.ts';
+import { forbidUnhandledRejections, gate, settle } from '../../support/promises.ts';
+import { withLateMember } from '../../support/virtual/late-member.ts';
+import { LOSE, type Treatment } from '../../support/virtual/network.ts';
+import { electedCluster, NodeCluster } from '../../support/virtual/node-cluster.ts';
+import { beat } from '../../support/virtual/requests.ts';
 
 forbidUnhandledRejections();
 

@@ -1,8 +1,8 @@
 import type { NacosChange, NacosDatumStore } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
+import { A, B, C, H } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

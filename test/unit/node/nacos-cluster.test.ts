@@ -1,9 +1,9 @@
 import type { NacosDatum, NacosDatumStore, PeerReply, RaftNodeOptions, RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, DEADLINE, H, L, LATENCY } from '../../support/constants.js';
-import { forbidUnhandledRejections, settle } from '../../support/promises.js';
-import { HOLD, LOSE } from '../../support/virtual/network.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { A, B, C, DEADLINE, H, L, LATENCY } from '../../support/constants.ts';
+import { forbidUnhandledRejections, settle } from '../../support/promises.ts';
+import { HOLD, LOSE } from '../../support/virtual/network.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

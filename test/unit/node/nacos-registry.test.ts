@@ -1,8 +1,8 @@
 import { NacosDatums, RaftCore, RaftError, RaftPeerSet, type RaftRequest, type RulesName } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { NacosRegistry } from '../../../src/node/nacos/registry.js';
-import { A, B, C, TIMING } from '../../support/constants.js';
-import { outcome, settle } from '../../support/promises.js';
+import { NacosRegistry } from '../../../src/node/nacos/registry.ts';
+import { A, B, C, TIMING } from '../../support/constants.ts';
+import { outcome, settle } from '../../support/promises.ts';
 
 const key = 'com.alibaba.nacos.naming.domains.meta.a';
 const value = { name: 'a' };

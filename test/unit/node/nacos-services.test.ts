@@ -1,12 +1,12 @@
 import { NacosDatums, RaftCore, RaftError, RaftPeerSet, type RaftRequest } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import { briefKey, SWITCHES_KEY } from '../../../src/core/nacos/keys.js';
-import type { NacosValue } from '../../../src/core/nacos/messages.js';
-import { NacosData } from '../../../src/node/nacos/data.js';
-import { NacosRegistry } from '../../../src/node/nacos/registry.js';
-import { A, B, C } from '../../support/constants.js';
-import { leaderOf } from '../../support/core/helpers.js';
-import { settle } from '../../support/promises.js';
+import { briefKey, SWITCHES_KEY } from '../../../src/core/nacos/keys.ts';
+import type { NacosValue } from '../../../src/core/nacos/messages.ts';
+import { NacosData } from '../../../src/node/nacos/data.ts';
+import { NacosRegistry } from '../../../src/node/nacos/registry.ts';
+import { A, B, C } from '../../support/constants.ts';
+import { leaderOf } from '../../support/core/helpers.ts';
+import { settle } from '../../support/promises.ts';
 
 const name = 'shop@@billing';
 const service = (namespace = 'public') => `com.alibaba.nacos.naming.domains.meta.${namespace}##${name}`;

@@ -1,10 +1,10 @@
 import { MemoryNetwork, MemoryStore, RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { slowTest } from '../../support/sweeps.js';
-import { Deployment } from '../../support/virtual/deployment.js';
-import { TestStore } from '../../support/virtual/store.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { Deployment } from '../../support/virtual/deployment.ts';
+import { TestStore } from '../../support/virtual/store.ts';
 
 forbidUnhandledRejections();
 

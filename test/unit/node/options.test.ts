@@ -9,11 +9,11 @@ import {
   type Transport,
 } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { REGISTRY_LIMITS, type RegistryLimits } from '../../../src/core/registry/limits.js';
-import { resolveOptions } from '../../../src/node/options.js';
-import { systemClock } from '../../../src/runtime/clock.js';
-import { MAX_KEY_LENGTH, MAX_VALUE_LENGTH } from '../../../src/wire/data.js';
-import { thrownBy } from '../../support/core/helpers.js';
+import { REGISTRY_LIMITS, type RegistryLimits } from '../../../src/core/registry/limits.ts';
+import { resolveOptions } from '../../../src/node/options.ts';
+import { systemClock } from '../../../src/runtime/clock.ts';
+import { MAX_KEY_LENGTH, MAX_VALUE_LENGTH } from '../../../src/wire/data.ts';
+import { thrownBy } from '../../support/core/helpers.ts';
 
 const IP = 'a:1';
 

@@ -1,10 +1,10 @@
 import { type PeerReply, RaftError } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import { A, B, C, H, L, LATENCY } from '../../support/constants.js';
-import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
-import { Deployment } from '../../support/virtual/deployment.js';
-import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
-import { beat, vote } from '../../support/virtual/requests.js';
+import { A, B, C, H, L, LATENCY } from '../../support/constants.ts';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.ts';
+import { Deployment } from '../../support/virtual/deployment.ts';
+import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.ts';
+import { beat, vote } from '../../support/virtual/requests.ts';
 
 forbidUnhandledRejections();
 

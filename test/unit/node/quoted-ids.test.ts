@@ -1,7 +1,7 @@
 // A mistyped id can be an ordinary word, such as part of a comment. Without quotes, it reads as part of the message.
 import { MemoryNetwork, MemoryStore, RaftNode } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { readSettings } from '../../../src/env/settings.js';
+import { readSettings } from '../../../src/env/settings.ts';
 
 test.each([
   ['RAFTBEAT_MEMBERS lists "is" twice', { RAFTBEAT_MEMBERS: 'a:1,b:1 # a is old, b is new' }],

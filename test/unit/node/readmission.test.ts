@@ -1,10 +1,10 @@
 import { MemoryStore, type RaftNodeOptions } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { slowTest, sweepOr } from '../../support/sweeps.js';
-import { Deployment } from '../../support/virtual/deployment.js';
-import { HOLD, TestTransport } from '../../support/virtual/network.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { slowTest, sweepOr } from '../../support/sweeps.ts';
+import { Deployment } from '../../support/virtual/deployment.ts';
+import { HOLD, TestTransport } from '../../support/virtual/network.ts';
 
 forbidUnhandledRejections();
 

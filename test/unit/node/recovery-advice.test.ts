@@ -1,9 +1,9 @@
 import { type Member, recoverCluster } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { Deployment } from '../../support/virtual/deployment.js';
-import { LOSE } from '../../support/virtual/network.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { Deployment } from '../../support/virtual/deployment.ts';
+import { LOSE } from '../../support/virtual/network.ts';
 
 forbidUnhandledRejections();
 

@@ -1,10 +1,10 @@
 import { RaftCore, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { SeenHeartbeats } from '../../../src/runtime/driving/seen-heartbeats.js';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { leaderOf } from '../../support/core/helpers.js';
-import { elected } from '../../support/schedules/service.js';
-import { NodeCluster, type NodeClusterOptions } from '../../support/virtual/node-cluster.js';
+import { SeenHeartbeats } from '../../../src/runtime/driving/seen-heartbeats.ts';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { leaderOf } from '../../support/core/helpers.ts';
+import { elected } from '../../support/schedules/service.ts';
+import { NodeCluster, type NodeClusterOptions } from '../../support/virtual/node-cluster.ts';
 
 describe.each(['nodes', 'groups'] as const)('%s elect a new leader', (kind) => {
   test.each([

@@ -1,12 +1,12 @@
 import { MemoryStore, RaftNode, type Transport } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { NO_REVISION } from '../../../src/core/revision.js';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections, settle } from '../../support/promises.js';
-import { slowTest } from '../../support/sweeps.js';
-import { LOSE } from '../../support/virtual/network.js';
-import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.js';
-import type { TestStore } from '../../support/virtual/store.js';
+import { NO_REVISION } from '../../../src/core/revision.ts';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections, settle } from '../../support/promises.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { LOSE } from '../../support/virtual/network.ts';
+import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.ts';
+import type { TestStore } from '../../support/virtual/store.ts';
 
 forbidUnhandledRejections();
 

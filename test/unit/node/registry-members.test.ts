@@ -1,11 +1,11 @@
 import { RaftError, type RaftErrorCode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { ORIGINAL_STORE } from '../../../src/core/joining/store-binding.js';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
-import { LOSE, type Treatment } from '../../support/virtual/network.js';
-import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.js';
-import { peer } from '../../support/virtual/requests.js';
+import { ORIGINAL_STORE } from '../../../src/core/joining/store-binding.ts';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.ts';
+import { LOSE, type Treatment } from '../../support/virtual/network.ts';
+import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.ts';
+import { peer } from '../../support/virtual/requests.ts';
 
 forbidUnhandledRejections();
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { MESSAGE_FRAME_BYTES } from '../../../src/wire/limits.js';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
-import { HOLD, LOSE } from '../../support/virtual/network.js';
-import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.js';
+import { MESSAGE_FRAME_BYTES } from '../../../src/wire/limits.ts';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.ts';
+import { HOLD, LOSE } from '../../support/virtual/network.ts';
+import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

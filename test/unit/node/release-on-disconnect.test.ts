@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections, outcome } from '../../support/promises.js';
-import { HOLD, LOSE, type Sent, type Treatment } from '../../support/virtual/network.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
-import { beat } from '../../support/virtual/requests.js';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections, outcome } from '../../support/promises.ts';
+import { HOLD, LOSE, type Sent, type Treatment } from '../../support/virtual/network.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
+import { beat } from '../../support/virtual/requests.ts';
 
 forbidUnhandledRejections();
 

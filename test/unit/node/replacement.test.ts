@@ -1,12 +1,12 @@
 import { RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L, TIMING } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { Deployment } from '../../support/virtual/deployment.js';
-import { TestGroupStore } from '../../support/virtual/host-cluster.js';
-import { TestTransport } from '../../support/virtual/network.js';
-import { TestStore } from '../../support/virtual/store.js';
+import { A, B, C, H, L, TIMING } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { Deployment } from '../../support/virtual/deployment.ts';
+import { TestGroupStore } from '../../support/virtual/host-cluster.ts';
+import { TestTransport } from '../../support/virtual/network.ts';
+import { TestStore } from '../../support/virtual/store.ts';
 
 forbidUnhandledRejections();
 

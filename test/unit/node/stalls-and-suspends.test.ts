@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { H, L, LATENCY, LEASE } from '../../support/constants.js';
-import { forbidUnhandledRejections, settle } from '../../support/promises.js';
-import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
+import { H, L, LATENCY, LEASE } from '../../support/constants.ts';
+import { forbidUnhandledRejections, settle } from '../../support/promises.ts';
+import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

@@ -1,8 +1,8 @@
 import type { StoredState } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import { A, B, C, IN_USE } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { A, B, C, IN_USE } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

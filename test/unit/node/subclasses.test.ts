@@ -3,8 +3,8 @@ import { Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { World } from '../../support/virtual/time.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { World } from '../../support/virtual/time.ts';
 
 test.each([
   ['RaftNode', RaftNode, { ip: 'a' }],

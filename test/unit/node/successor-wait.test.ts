@@ -1,16 +1,16 @@
 import type { RaftError } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { A, B, C, H, L, TIMING } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { seeds, sweepOr } from '../../support/sweeps.js';
-import { LOSE } from '../../support/virtual/network.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { A, B, C, H, L, TIMING } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { seeds, sweepOr } from '../../support/sweeps.ts';
+import { LOSE } from '../../support/virtual/network.ts';
 import {
   NodeCluster,
   type NodeClusterOptions,
   registryCluster,
   smallNumbers,
-} from '../../support/virtual/node-cluster.js';
+} from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

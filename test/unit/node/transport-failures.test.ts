@@ -1,10 +1,10 @@
 import type { ErrorReply } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { B, DEADLINE, H, L, LATENCY } from '../../support/constants.js';
-import { forbidUnhandledRejections, outcome } from '../../support/promises.js';
-import { sweepOr } from '../../support/sweeps.js';
-import { LOSE, type Treatment } from '../../support/virtual/network.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { B, DEADLINE, H, L, LATENCY } from '../../support/constants.ts';
+import { forbidUnhandledRejections, outcome } from '../../support/promises.ts';
+import { sweepOr } from '../../support/sweeps.ts';
+import { LOSE, type Treatment } from '../../support/virtual/network.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

@@ -1,11 +1,11 @@
 import type { ErrorReply, PeerSnapshot } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, DEADLINE, H, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { slowTest, sweepOr } from '../../support/sweeps.js';
-import { CARRY, LOSE, type Treatment } from '../../support/virtual/network.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
-import { beat } from '../../support/virtual/requests.js';
+import { A, B, C, DEADLINE, H, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { slowTest, sweepOr } from '../../support/sweeps.ts';
+import { CARRY, LOSE, type Treatment } from '../../support/virtual/network.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
+import { beat } from '../../support/virtual/requests.ts';
 
 forbidUnhandledRejections();
 

@@ -1,9 +1,9 @@
 import type { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { Op } from '../../../src/core/registry/datum.js';
-import { Datums } from '../../../src/core/registry/datums.js';
-import { type KeyPattern, Watchers } from '../../../src/node/registry/watchers.js';
-import { settle } from '../../support/promises.js';
+import type { Op } from '../../../src/core/registry/datum.ts';
+import { Datums } from '../../../src/core/registry/datums.ts';
+import { type KeyPattern, Watchers } from '../../../src/node/registry/watchers.ts';
+import { settle } from '../../support/promises.ts';
 
 /** Returns a node's registry data with all of `batches` committed. */
 function committed(...batches: readonly (readonly Op[])[]): Datums {

@@ -1,7 +1,7 @@
 import type { JobsReport } from 'raftbeat/dashboard';
 import { expect, test } from 'vitest';
-import { shortError } from '../../../src/runtime/short-error.js';
-import { elected, type Instance, KINDS } from '../../support/schedules/service.js';
+import { shortError } from '../../../src/runtime/short-error.ts';
+import { elected, type Instance, KINDS } from '../../support/schedules/service.ts';
 
 const COLORED = '\x1b[31mno such \x1b[1mtable\x1b[22m\x1b[39m';
 const PLAIN = 'no such table';

@@ -4,8 +4,8 @@ import express from 'express';
 import { RaftNode } from 'raftbeat';
 import { type DashboardOptions, dashboard } from 'raftbeat/dashboard';
 import { afterEach, describe, expect, expectTypeOf, test, vi } from 'vitest';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { dial, listening, send } from '../../support/transports/http.js';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { dial, listening, send } from '../../support/transports/http.ts';
 
 const TOKEN = 'c2VjcmV0+dG9rZW4/Zm9y=';
 const BEARER = { authorization: `Bearer ${TOKEN}` };

@@ -2,10 +2,10 @@ import { type Dashboard, dashboard } from 'raftbeat/dashboard';
 import type { RaftHost } from 'raftbeat/host';
 import { schedule } from 'raftbeat/schedule';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { A } from '../../support/constants.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { fail, hang, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, type Kind } from '../../support/schedules/service.js';
+import { A } from '../../support/constants.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { fail, hang, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, type Kind } from '../../support/schedules/service.ts';
 
 const OPEN = { authorize: () => true, controls: true };
 

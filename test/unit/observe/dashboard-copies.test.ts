@@ -1,6 +1,6 @@
 import { RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
-import { EVERY_MINUTE, elected } from '../../support/schedules/service.js';
+import { EVERY_MINUTE, elected } from '../../support/schedules/service.ts';
 
 test('a second copy of the package controls an elector behind a Proxy', async () => {
   const log = vi.spyOn(console, 'error').mockImplementation(() => {});

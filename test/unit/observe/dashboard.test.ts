@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { expect, test } from 'vitest';
-import { HOST, LEADER, STANDBY, telling } from '../../support/virtual/watched.js';
+import { HOST, LEADER, STANDBY, telling } from '../../support/virtual/watched.ts';
 
 interface Panel {
   readonly type: string;

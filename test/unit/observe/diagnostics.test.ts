@@ -1,9 +1,9 @@
 import { channel, subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { type DiagnosticsMessage, publishDiagnostics } from 'raftbeat/diagnostics';
 import { afterEach, expect, test, vi } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
-import { beat } from '../../support/virtual/requests.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
+import { beat } from '../../support/virtual/requests.ts';
 
 const subscriptions: (() => void)[] = [];
 

@@ -7,7 +7,7 @@ import { exportToPrometheus, type Watched } from 'raftbeat/prometheus';
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { LEADER, telling } from '../../support/virtual/watched.js';
+import { LEADER, telling } from '../../support/virtual/watched.ts';
 
 class Reader extends MetricReader {
   protected async onForceFlush(): Promise<void> {}

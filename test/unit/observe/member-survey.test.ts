@@ -1,8 +1,8 @@
 // What the page's poll finds out about the members, and what that costs.
 import { dashboard, type JobsReport } from 'raftbeat/dashboard';
 import { describe, expect, test } from 'vitest';
-import { elected, type Instance, type Service } from '../../support/schedules/service.js';
-import { LOSE } from '../../support/virtual/network.js';
+import { elected, type Instance, type Service } from '../../support/schedules/service.ts';
+import { LOSE } from '../../support/virtual/network.ts';
 
 async function fetchReport(raft: Parameters<typeof dashboard>[0], query = 'json&page'): Promise<JobsReport> {
   const response = await dashboard(raft, { authorize: () => true }).fetch(

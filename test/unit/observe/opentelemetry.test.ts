@@ -7,7 +7,7 @@ import {
 } from '@opentelemetry/sdk-metrics';
 import { exportToOpenTelemetry } from 'raftbeat/opentelemetry';
 import { afterEach, expect, test, vi } from 'vitest';
-import { ALONE, FOLLOWER, HOST, LEADER, telling } from '../../support/virtual/watched.js';
+import { ALONE, FOLLOWER, HOST, LEADER, telling } from '../../support/virtual/watched.ts';
 
 afterEach(() => metrics.disable());
 

@@ -1,8 +1,8 @@
 // How the page finds out whether its user may act.
 import { type DashboardOptions, dashboard } from 'raftbeat/dashboard';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { TOKEN } from '../../support/dashboard/mounted.js';
-import { elected } from '../../support/schedules/service.js';
+import { TOKEN } from '../../support/dashboard/mounted.ts';
+import { elected } from '../../support/schedules/service.ts';
 
 async function mount(options: DashboardOptions<Request>) {
   const jobs = dashboard((await elected('replicas')).leader.raft, options);

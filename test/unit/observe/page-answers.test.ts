@@ -1,9 +1,9 @@
 // How the status page combines the answers of instances behind a load balancer.
 import type { JobsReport, ScheduleReport } from 'raftbeat/dashboard';
 import { expect, test } from 'vitest';
-import { Answers } from '../../../src/observe/page/answers.js';
-import { pollersOf } from '../../../src/observe/page/pollers.js';
-import { attemptOf, failedSchedule, reportOf, scheduleOf } from '../../support/dashboard/reports.js';
+import { Answers } from '../../../src/observe/page/answers.ts';
+import { pollersOf } from '../../../src/observe/page/pollers.ts';
+import { attemptOf, failedSchedule, reportOf, scheduleOf } from '../../support/dashboard/reports.ts';
 
 const from = (instance: string, changes: Partial<JobsReport> = {}, ...schedules: ScheduleReport[]) => ({
   ...reportOf(schedules, { instance, ...changes }),

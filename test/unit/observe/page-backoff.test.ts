@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { Backoff } from '../../../src/observe/page/backoff.js';
-import { failureOf } from '../../../src/observe/page/failure.js';
+import { Backoff } from '../../../src/observe/page/backoff.ts';
+import { failureOf } from '../../../src/observe/page/failure.ts';
 
 test.each([
   [502, {}, [1, 1, 1, 2, 4, 8, 15], 1],

@@ -1,9 +1,9 @@
 // "Run again" on the page is refused unless the stored state still shows the run as incomplete.
 import { dashboard } from 'raftbeat/dashboard';
 import { expect, test, vi } from 'vitest';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { fail, iso, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { elected, type Instance, type Service } from '../../support/schedules/service.js';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { fail, iso, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { elected, type Instance, type Service } from '../../support/schedules/service.ts';
 
 const QUIET = { logger: { info() {}, warn() {}, error() {} } };
 /** The only run in these tests is due at 10 s. */

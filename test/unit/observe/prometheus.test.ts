@@ -1,10 +1,10 @@
 import { Counter, type OpenMetricsContentType, Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { expect, test } from 'vitest';
-import { ERROR_CODES } from '../../../src/observe/error-codes.js';
-import { A, H } from '../../support/constants.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
-import { ALONE, FOLLOWER, HOST, LEADER, telling } from '../../support/virtual/watched.js';
+import { ERROR_CODES } from '../../../src/observe/error-codes.ts';
+import { A, H } from '../../support/constants.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
+import { ALONE, FOLLOWER, HOST, LEADER, telling } from '../../support/virtual/watched.ts';
 
 /** Returns the scrape output without comment lines. */
 async function scraped(...watched: Parameters<typeof telling>[0][]): Promise<readonly string[]> {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { describeSchedule } from '../../../src/cli/schedules/format.js';
-import { statusOf } from '../../../src/observe/page/diagnosis.js';
-import { canRunAgain } from '../../../src/wire/attempts.js';
-import { attemptOf, DAY, NIGHT, reportOf, scheduleOf } from '../../support/dashboard/reports.js';
+import { describeSchedule } from '../../../src/cli/schedules/format.ts';
+import { statusOf } from '../../../src/observe/page/diagnosis.ts';
+import { canRunAgain } from '../../../src/wire/attempts.ts';
+import { attemptOf, DAY, NIGHT, reportOf, scheduleOf } from '../../support/dashboard/reports.ts';
 
 test.each([
   [{}, true],

@@ -1,8 +1,8 @@
 import { Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { expect, test } from 'vitest';
-import { fail } from '../../support/schedules/schedule-cluster.js';
-import { elected } from '../../support/schedules/service.js';
+import { fail } from '../../support/schedules/schedule-cluster.ts';
+import { elected } from '../../support/schedules/service.ts';
 
 test('a standby exports that it stands by, no due time, and only the runs that are lost', async () => {
   const service = await elected('replicas', { usesMayLead: true });

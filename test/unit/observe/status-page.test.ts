@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { htmlResponse } from '../../../src/observe/dashboard/responses.js';
-import * as source from '../../../src/observe/status-page.js';
+import { htmlResponse } from '../../../src/observe/dashboard/responses.ts';
+import * as source from '../../../src/observe/status-page.ts';
 
 afterEach(() => vi.restoreAllMocks());
 

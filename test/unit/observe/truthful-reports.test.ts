@@ -1,11 +1,11 @@
 // What the page and the command say about lost, canceled and extra runs, on every instance.
 import { describe, expect, test } from 'vitest';
-import { describeList, describeSchedule } from '../../../src/cli/schedules/format.js';
-import { statusOf } from '../../../src/observe/page/diagnosis.js';
-import { describeRecentLoss } from '../../../src/wire/recent-loss.js';
-import { attemptOf, reportOf, scheduleOf } from '../../support/dashboard/reports.js';
-import { fail, iso, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { elected, type Instance, KINDS, type Service } from '../../support/schedules/service.js';
+import { describeList, describeSchedule } from '../../../src/cli/schedules/format.ts';
+import { statusOf } from '../../../src/observe/page/diagnosis.ts';
+import { describeRecentLoss } from '../../../src/wire/recent-loss.ts';
+import { attemptOf, reportOf, scheduleOf } from '../../support/dashboard/reports.ts';
+import { fail, iso, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { elected, type Instance, KINDS, type Service } from '../../support/schedules/service.ts';
 
 const scheduleOn = ({ status, faults, attempts }: Instance) => ({
   ...status,

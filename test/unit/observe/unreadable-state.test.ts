@@ -1,7 +1,7 @@
 import type { JobsReport } from 'raftbeat/dashboard';
 import { expect, test } from 'vitest';
-import { describeList, describeSchedule } from '../../../src/cli/schedules/format.js';
-import { elected, type Instance } from '../../support/schedules/service.js';
+import { describeList, describeSchedule } from '../../../src/cli/schedules/format.ts';
+import { elected, type Instance } from '../../support/schedules/service.ts';
 
 const reportOn = ({ raft }: Instance, errors = true) =>
   raft.internalOperations.handle({ type: 'schedules' }, { name: 'a test', errors }) as Promise<JobsReport>;

@@ -1,12 +1,12 @@
 import { describe, expect, test, vi } from 'vitest';
-import { encodeEntry } from '../../../src/replicas/lease-entry.js';
-import { seeds } from '../../support/sweeps.js';
+import { encodeEntry } from '../../../src/replicas/lease-entry.ts';
+import { seeds } from '../../support/sweeps.ts';
 import {
   type Fate,
   ReplicaCluster,
   type SimProcess,
   TIMEOUT,
-} from '../../support/virtual/replica-cluster.js';
+} from '../../support/virtual/replica-cluster.ts';
 
 const HEARTBEAT = TIMEOUT / 5;
 const REFUSED = (): Fate => ({ fails: 'before' });

@@ -4,11 +4,11 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import {
   ConnectionOwner,
   type ConnectionRunner,
-} from '../../../src/replicas/connections/connection-owner.js';
-import { SelfClosingOwner } from '../../../src/replicas/connections/self-closing-owner.js';
-import { RecordClient } from '../../../src/replicas/record-client.js';
-import { World } from '../../support/virtual/time.js';
-import { never } from './fake-pg.js';
+} from '../../../src/replicas/connections/connection-owner.ts';
+import { SelfClosingOwner } from '../../../src/replicas/connections/self-closing-owner.ts';
+import { RecordClient } from '../../../src/replicas/record-client.ts';
+import { World } from '../../support/virtual/time.ts';
+import { never } from './fake-pg.ts';
 
 const HANDSHAKE = new Error('bad handshake');
 const OUTAGE = new Error('ECONNREFUSED');

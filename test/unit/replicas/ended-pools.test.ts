@@ -3,10 +3,10 @@ import { inPostgres, type SharedRecord } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { untilAborted } from '../../support/jobs/clusters.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { ReplicaCluster, type SimProcess, TIMEOUT } from '../../support/virtual/replica-cluster.js';
-import { FakePool } from './fake-pg.js';
+import { untilAborted } from '../../support/jobs/clusters.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { ReplicaCluster, type SimProcess, TIMEOUT } from '../../support/virtual/replica-cluster.ts';
+import { FakePool } from './fake-pg.ts';
 
 forbidUnhandledRejections();
 

@@ -1,7 +1,7 @@
 // These samples are leases in format 1. Every release must honor them: add samples,
 // but never edit one.
 import { expect, test } from 'vitest';
-import { ReplicaCluster } from '../../support/virtual/replica-cluster.js';
+import { ReplicaCluster } from '../../support/virtual/replica-cluster.ts';
 
 const format1 = (state: string): string =>
   `{"kind":"raftbeat-lease","format":1,"state":"${state}","term":4000000000000,"timeoutMs":3000,"label":"http://10.0.3.7:3000","writer":"5d1c0c0e-7b0a-4c57-9f43-2f6a1f0b8e11","sequence":42}`;

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
-import { type Fate, ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
+import { type Fate, ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.ts';
 
 const REFUSED: Fate = { fails: 'before' };
 const SILENT: Fate = { requestMs: Infinity };

@@ -5,9 +5,9 @@ import { inMemory, Replica, type SharedRecord } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord, recordContract } from 'raftbeat/testing';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { testContract } from '../../support/contract-tests.js';
-import { fakeTimers } from '../../support/fake-timers.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { testContract } from '../../support/contract-tests.ts';
+import { fakeTimers } from '../../support/fake-timers.ts';
 
 const REPORT = { name: 'report', cron: '* * * * * *' };
 

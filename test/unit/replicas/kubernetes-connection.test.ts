@@ -11,10 +11,10 @@ import tls, { type TLSSocket } from 'node:tls';
 import { domainToASCII } from 'node:url';
 import { inKubernetes } from 'raftbeat/replicas';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { Connection } from '../../../src/replicas/kubernetes/connection.js';
-import { cleanups } from '../../support/cleanups.js';
-import { reportToleratedSkip } from '../../support/skips.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { Connection } from '../../../src/replicas/kubernetes/connection.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { reportToleratedSkip } from '../../support/skips.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const call = { signal: new AbortController().signal };
 const LEASE = { metadata: { name: 'billing', annotations: { 'raftbeat/record': 'a' } } };

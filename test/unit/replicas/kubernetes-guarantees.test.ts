@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import type { RaftWarning } from 'raftbeat';
 import { inKubernetes, Replica } from 'raftbeat/replicas';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { type ApiReply, LeaseApi } from '../../../src/replicas/kubernetes/api.js';
-import type { Lease } from '../../../src/replicas/kubernetes/lease.js';
-import { cleanups } from '../../support/cleanups.js';
-import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { World } from '../../support/virtual/time.js';
+import { type ApiReply, LeaseApi } from '../../../src/replicas/kubernetes/api.ts';
+import type { Lease } from '../../../src/replicas/kubernetes/lease.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { World } from '../../support/virtual/time.ts';
 
 const reply = (status: number, body: object = {}): ApiReply => ({ status, body, retryAfterMs: 0 });
 const denied = (verb: string) =>

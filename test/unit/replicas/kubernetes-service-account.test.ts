@@ -6,8 +6,8 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { inKubernetes } from 'raftbeat/replicas';
 import { expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const call = { signal: new AbortController().signal };
 const LEASE = { metadata: { name: 'billing', annotations: { 'raftbeat/record': 'a' } } };

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { inKubernetes } from 'raftbeat/replicas';
 import { recordContract } from 'raftbeat/testing';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { type ApiReply, LeaseApi } from '../../../src/replicas/kubernetes/api.js';
-import { type Lease, newLease, readValue, withValue } from '../../../src/replicas/kubernetes/lease.js';
-import { decodeEntry, encodeEntry, type LeaseEntry } from '../../../src/replicas/lease-entry.js';
-import { SCHEDULES_RECORD } from '../../../src/replicas/schedules-record.js';
+import { type ApiReply, LeaseApi } from '../../../src/replicas/kubernetes/api.ts';
+import { type Lease, newLease, readValue, withValue } from '../../../src/replicas/kubernetes/lease.ts';
+import { decodeEntry, encodeEntry, type LeaseEntry } from '../../../src/replicas/lease-entry.ts';
+import { SCHEDULES_RECORD } from '../../../src/replicas/schedules-record.ts';
 
 const call = { signal: new AbortController().signal };
 const reply = (status: number, body: object = {}, retryAfterMs = 0): ApiReply => ({

@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { World } from '../../support/virtual/time.js';
+import { World } from '../../support/virtual/time.ts';
 
 test("resign() on a follower rejects with an error that includes the follower's label", async () => {
   const replica = new Replica({ record: new MemoryRecord(), label: 'web $& 1', clock: new World().host() });

@@ -3,11 +3,11 @@
 import { getEventListeners } from 'node:events';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { resolveTiming } from '../../../src/core/timing.js';
-import { abortable } from '../../../src/replicas/abortable.js';
-import { Arbiter, snapshotOf } from '../../../src/replicas/arbiter.js';
-import { decodeEntry, encodeEntry, type LeaseEntry } from '../../../src/replicas/lease-entry.js';
-import { type LeaseOptions, RecordLease } from '../../../src/replicas/record-lease.js';
+import { resolveTiming } from '../../../src/core/timing.ts';
+import { abortable } from '../../../src/replicas/abortable.ts';
+import { Arbiter, snapshotOf } from '../../../src/replicas/arbiter.ts';
+import { decodeEntry, encodeEntry, type LeaseEntry } from '../../../src/replicas/lease-entry.ts';
+import { type LeaseOptions, RecordLease } from '../../../src/replicas/record-lease.ts';
 
 const OTHER: LeaseEntry = {
   state: 'held',

@@ -1,7 +1,7 @@
 // Checks statements of docs/mongodb.md with replicas on virtual time, and a fake collection.
 import { inMongo, Replica } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
-import { World } from '../../support/virtual/time.js';
+import { World } from '../../support/virtual/time.ts';
 
 const call = { signal: new AbortController().signal };
 const serverError = (code: number, message: string) => Object.assign(new Error(message), { code });

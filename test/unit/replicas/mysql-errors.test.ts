@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { withPlainErrors } from '../../../src/replicas/mysql/auth-plugins.js';
-import { errorOf, isFailedHandshake } from '../../../src/replicas/mysql/errors.js';
+import { withPlainErrors } from '../../../src/replicas/mysql/auth-plugins.ts';
+import { errorOf, isFailedHandshake } from '../../../src/replicas/mysql/errors.ts';
 
 it.each([
   ['HANDSHAKE_NO_SSL_SUPPORT', true],

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { inMysql } from 'raftbeat/mysql';
 import { describe, expect, test, vi } from 'vitest';
-import { Connection } from '../../../src/replicas/mysql/connection.js';
-import { cleanups } from '../../support/cleanups.js';
-import { freeAddress } from '../../support/ports.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { Connection } from '../../../src/replicas/mysql/connection.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 describe('an abandoned login', () => {
   /** Returns whether the server sees a reset. */

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import { inMysql } from 'raftbeat/mysql';
 import { expect, test } from 'vitest';
-import { settingsOf } from '../../../src/replicas/mysql/settings.js';
+import { settingsOf } from '../../../src/replicas/mysql/settings.ts';
 
 const uri = 'mysql://app:hunter2@db/billing';
 const options = { user: 'app', password: 'hunter2', host: 'db', database: 'billing' };

@@ -2,8 +2,8 @@
 import { PassThrough } from 'node:stream';
 import { inMysql } from 'raftbeat/mysql';
 import { afterEach, expect, test, vi } from 'vitest';
-import { Connection } from '../../../src/replicas/mysql/connection.js';
-import { settle } from '../../support/promises.js';
+import { Connection } from '../../../src/replicas/mysql/connection.ts';
+import { settle } from '../../support/promises.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 

@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from 'vitest';
-import { replicaHealth } from '../../../src/replicas/health.js';
-import { encodeEntry, type LeaseEntry } from '../../../src/replicas/lease-entry.js';
-import { gate, outcome } from '../../support/promises.js';
-import { type Fate, ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
+import { replicaHealth } from '../../../src/replicas/health.ts';
+import { encodeEntry, type LeaseEntry } from '../../../src/replicas/lease-entry.ts';
+import { gate, outcome } from '../../support/promises.ts';
+import { type Fate, ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.ts';
 
 const OTHER: LeaseEntry = {
   state: 'held',

@@ -2,8 +2,8 @@
 import { EventEmitter } from 'node:events';
 import { inPostgres } from 'raftbeat/replicas';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { settle } from '../../support/promises.js';
-import { type FakeClient, LendingPool } from './fake-pg.js';
+import { settle } from '../../support/promises.ts';
+import { type FakeClient, LendingPool } from './fake-pg.ts';
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['performance'] });

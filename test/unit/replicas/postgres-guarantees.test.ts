@@ -4,11 +4,11 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RaftWarning } from 'raftbeat';
 import { type DedicatedRecord, inPostgres, type PostgresOptions, Replica } from 'raftbeat/replicas';
 import { describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { gate, outcome } from '../../support/promises.js';
-import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
-import { World } from '../../support/virtual/time.js';
-import { type FakeClient, FakePool, failing, LendingPool, never, PUBLIC, withoutTable } from './fake-pg.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { gate, outcome } from '../../support/promises.ts';
+import { ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
+import { World } from '../../support/virtual/time.ts';
+import { type FakeClient, FakePool, failing, LendingPool, never, PUBLIC, withoutTable } from './fake-pg.ts';
 
 const call = () => ({ signal: new AbortController().signal });
 const messagesTo = (pool: FakePool): string[] => pool.clients.flatMap(({ queries }) => queries);

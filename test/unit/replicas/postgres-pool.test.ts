@@ -2,9 +2,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type DedicatedRecord, inPostgres, Replica, type SharedRecord } from 'raftbeat/replicas';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { outcome } from '../../support/promises.js';
-import { FakeClient, FakePool, failing, LendingPool, never, PUBLIC, withoutTable } from './fake-pg.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { outcome } from '../../support/promises.ts';
+import { FakeClient, FakePool, failing, LendingPool, never, PUBLIC, withoutTable } from './fake-pg.ts';
 
 const call = { signal: new AbortController().signal };
 const READ_ONLY = '25006';

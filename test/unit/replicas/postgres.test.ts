@@ -3,10 +3,10 @@
 import type { RaftWarning } from 'raftbeat';
 import { type DedicatedRecord, inPostgres } from 'raftbeat/replicas';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { cleanups } from '../../support/cleanups.js';
-import { seeds } from '../../support/sweeps.js';
-import { FakePool, failing, never, PUBLIC } from './fake-pg.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { seeds } from '../../support/sweeps.ts';
+import { FakePool, failing, never, PUBLIC } from './fake-pg.ts';
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 

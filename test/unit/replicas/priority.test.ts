@@ -1,7 +1,7 @@
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { expect, test } from 'vitest';
-import { MemoryRecord } from '../../../src/testing/memory-record.js';
-import { ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
+import { MemoryRecord } from '../../../src/testing/memory-record.ts';
+import { ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.ts';
 
 test.each([2, -1, 0.5, '0', false, null])('a replica rejects the priority %j', (priority) => {
   expect(() => new ReplicaCluster().create({ priority: priority as number })).toThrow(

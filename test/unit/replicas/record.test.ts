@@ -1,7 +1,7 @@
 import type { SharedRecord } from 'raftbeat/replicas';
 import { type ContractCase, MemoryRecord, recordContract } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { expectToPass } from '../../support/expect-to-pass.js';
+import { expectToPass } from '../../support/expect-to-pass.ts';
 
 type Fault = (record: MemoryRecord) => Partial<SharedRecord>;
 

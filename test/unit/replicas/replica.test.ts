@@ -7,11 +7,11 @@ import { exportToOpenTelemetry } from 'raftbeat/opentelemetry';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { inPostgres, Replica } from 'raftbeat/replicas';
 import { describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { expectToPass } from '../../support/expect-to-pass.js';
-import { runChaos } from '../../support/replicas/chaos.js';
-import { checkRule, RULE_NAMES } from '../../support/replicas/rules.js';
-import { ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { expectToPass } from '../../support/expect-to-pass.ts';
+import { runChaos } from '../../support/replicas/chaos.ts';
+import { checkRule, RULE_NAMES } from '../../support/replicas/rules.ts';
+import { ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.ts';
 
 const FORMAT_1 = {
   kind: 'raftbeat-lease',

@@ -5,9 +5,9 @@ import pg from 'pg';
 import { inMysql } from 'raftbeat/mysql';
 import { inKubernetes, inMongo, inPostgres } from 'raftbeat/replicas';
 import { beforeAll, beforeEach, expect, test, vi } from 'vitest';
-import { isSameLocation } from '../../../src/replicas/record-location.js';
-import { SCHEDULES_RECORD } from '../../../src/replicas/schedules-record.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { isSameLocation } from '../../../src/replicas/record-location.ts';
+import { SCHEDULES_RECORD } from '../../../src/replicas/schedules-record.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 // None of these records connects before its first call.
 const pool = new pg.Pool();

@@ -4,8 +4,8 @@ import { startJobs } from 'raftbeat/jobs';
 import { inMemory, Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { type ProcessOptions, ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
-import { World } from '../../support/virtual/time.js';
+import { type ProcessOptions, ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.ts';
+import { World } from '../../support/virtual/time.ts';
 
 const HEARTBEAT = TIMEOUT / 5;
 

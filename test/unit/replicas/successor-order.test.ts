@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { untilAborted } from '../../support/jobs/clusters.js';
-import { gate } from '../../support/promises.js';
-import { seeds } from '../../support/sweeps.js';
-import { ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
+import { untilAborted } from '../../support/jobs/clusters.ts';
+import { gate } from '../../support/promises.ts';
+import { seeds } from '../../support/sweeps.ts';
+import { ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.ts';
 
 const fail = (): Promise<never> => Promise.reject(new Error('the pool is closed'));
 const ignore = (): void => {};

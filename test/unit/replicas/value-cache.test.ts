@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { ValueCache } from '../../../src/replicas/value-cache.js';
+import { ValueCache } from '../../../src/replicas/value-cache.ts';
 
 const [A, B] = ['名'.repeat(1_001), 'b'.repeat(1_001)];
 const UNSUPPORTED = new Error('no such function');

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { suspendAwareNow, systemClock } from '../../../src/runtime/clock.js';
+import { suspendAwareNow, systemClock } from '../../../src/runtime/clock.ts';
 
 /**
  * Returns `readAt` and `jumps`. `readAt` sets the monotonic and wall clocks, and then reads

@@ -7,12 +7,12 @@ import { FileStore } from 'raftbeat/file';
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { transportContract } from 'raftbeat/testing';
 import { afterEach, expect, test, vi } from 'vitest';
-import { isMisconfigured } from '../../../src/replicas/postgres/errors.js';
-import { show } from '../../../src/testing/contract.js';
-import { Fields } from '../../../src/wire/fields.js';
-import { cleanups } from '../../support/cleanups.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { isMisconfigured } from '../../../src/replicas/postgres/errors.ts';
+import { show } from '../../../src/testing/contract.ts';
+import { Fields } from '../../../src/wire/fields.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 forbidUnhandledRejections();
 afterEach(() => void vi.unstubAllGlobals());

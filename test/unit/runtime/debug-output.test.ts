@@ -4,7 +4,7 @@ import { RaftError, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { inMemory, Replica } from 'raftbeat/replicas';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { World } from '../../support/virtual/time.js';
+import { World } from '../../support/virtual/time.ts';
 
 function captureDebug(): string[] {
   const lines: string[] = [];

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { refuseOutsideDevelopment } from '../../../src/runtime/development.js';
+import { refuseOutsideDevelopment } from '../../../src/runtime/development.ts';
 
 afterEach(() => vi.unstubAllEnvs());
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { inputOf } from '../../../src/runtime/driving/dispatcher.js';
-import { A, B, C, H, L } from '../../support/constants.js';
-import { leaderOf } from '../../support/core/helpers.js';
-import { LOSE } from '../../support/virtual/network.js';
-import { electedCluster, NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js';
+import { inputOf } from '../../../src/runtime/driving/dispatcher.ts';
+import { A, B, C, H, L } from '../../support/constants.ts';
+import { leaderOf } from '../../support/core/helpers.ts';
+import { LOSE } from '../../support/virtual/network.ts';
+import { electedCluster, NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.ts';
 
 test('after a leader change, a follower asks the former leader for its state', async () => {
   const { cluster, leader, followers } = await electedCluster();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../src/runtime/clock.js';
-import { RpcClient } from '../../../src/runtime/driving/rpc-client.js';
-import { reasonOf } from '../../../src/runtime/reason.js';
+import { systemClock } from '../../../src/runtime/clock.ts';
+import { RpcClient } from '../../../src/runtime/driving/rpc-client.ts';
+import { reasonOf } from '../../../src/runtime/reason.ts';
 
 const circular = new Error('loop');
 circular.cause = circular;

@@ -1,8 +1,8 @@
 import { EventEmitter } from 'node:events';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { ExitSignals } from '../../../src/runtime/process/exit-signals.js';
-import { cleanups } from '../../support/cleanups.js';
-import { fakeTimers } from '../../support/fake-timers.js';
+import { ExitSignals } from '../../../src/runtime/process/exit-signals.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { fakeTimers } from '../../support/fake-timers.ts';
 
 const STOP_MS = 2_000;
 const TERMINAL = { stderr: { isTTY: true } };

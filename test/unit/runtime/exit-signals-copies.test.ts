@@ -1,7 +1,7 @@
 import { RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { gate } from '../../support/promises.js';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { gate } from '../../support/promises.ts';
 
 test('when the package is loaded more than once, the process waits for every node to stop before exiting', async () => {
   const kill = vi.spyOn(process, 'kill').mockReturnValue(true);

@@ -2,9 +2,9 @@ import { EventEmitter } from 'node:events';
 import { MemoryNetwork, MemoryStore, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { ExitSignals } from '../../../src/runtime/process/exit-signals.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { gate } from '../../support/promises.js';
+import { ExitSignals } from '../../../src/runtime/process/exit-signals.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { gate } from '../../support/promises.ts';
 
 // Reset the handlers that all copies of the package share.
 beforeEach(() => void vi.stubGlobal(Symbol.for('raftbeat: exits by signal'), undefined));

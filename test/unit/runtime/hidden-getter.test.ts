@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { HiddenGetter } from '../../../src/runtime/hidden-getter.js';
+import { HiddenGetter } from '../../../src/runtime/hidden-getter.ts';
 
 test('a hidden getter works on a frozen object behind a proxy that wraps what it reads', () => {
   const getter = new HiddenGetter<number>('answer');

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
-import { H, L } from '../../support/constants.js';
-import { LOSE } from '../../support/virtual/network.js';
-import { registryCluster } from '../../support/virtual/node-cluster.js';
+import { H, L } from '../../support/constants.ts';
+import { LOSE } from '../../support/virtual/network.ts';
+import { registryCluster } from '../../support/virtual/node-cluster.ts';
 
 test('a follower whose save hangs logs why it has lost its leader', async () => {
   const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type LogFields, LogWriter } from '../../../src/runtime/reporting/logger.js';
+import { type LogFields, LogWriter } from '../../../src/runtime/reporting/logger.ts';
 
 function setUp() {
   const clock = { time: 0, now: () => clock.time };

@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { resolveRuntimeOptions } from '../../../src/runtime/options/options.js';
+import { resolveRuntimeOptions } from '../../../src/runtime/options/options.ts';
 import {
   isMisspelling,
   memberWarnings,
   warnOfUnknownFields,
-} from '../../../src/runtime/options/unknown-options.js';
+} from '../../../src/runtime/options/unknown-options.ts';
 
 test.each([
   [{}, 1_500],

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { afterEach, expect, test, vi } from 'vitest';
-import { systemClock } from '../../../src/runtime/clock.js';
-import { ExitSignals } from '../../../src/runtime/process/exit-signals.js';
+import { systemClock } from '../../../src/runtime/clock.ts';
+import { ExitSignals } from '../../../src/runtime/process/exit-signals.ts';
 
 afterEach(() => {
   vi.restoreAllMocks();

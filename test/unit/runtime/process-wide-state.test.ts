@@ -4,14 +4,14 @@ import { mkdirSync, renameSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
-import { moment } from '../../../src/observe/page/format.js';
-import { warnOfUnknownFields } from '../../../src/runtime/options/unknown-options.js';
-import { FileLock } from '../../../src/stores/lock.js';
-import { cleanups } from '../../support/cleanups.js';
-import { A, B } from '../../support/constants.js';
-import { settle } from '../../support/promises.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { moment } from '../../../src/observe/page/format.ts';
+import { warnOfUnknownFields } from '../../../src/runtime/options/unknown-options.ts';
+import { FileLock } from '../../../src/stores/lock.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { A, B } from '../../support/constants.ts';
+import { settle } from '../../support/promises.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 /** Starts a node for each list of signals. The application handles them too, so the process does not exit. */
 async function listening(...lists: readonly NodeJS.Signals[][]) {

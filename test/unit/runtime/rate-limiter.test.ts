@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { RateLimiter } from '../../../src/runtime/reporting/rate-limiter.js';
+import { RateLimiter } from '../../../src/runtime/reporting/rate-limiter.ts';
 
 test("after 100 entries of one kind, only a job's first entry passes", () => {
   const limiter = new RateLimiter({ now: () => 0 });

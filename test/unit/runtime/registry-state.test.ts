@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { Base, Batch, DataChanges, StoredData } from '../../../src/core/registry/datum.js';
-import { Datums } from '../../../src/core/registry/datums.js';
-import { copyIncrementally, RegistryState } from '../../../src/runtime/store/registry-state.js';
+import type { Base, Batch, DataChanges, StoredData } from '../../../src/core/registry/datum.ts';
+import { Datums } from '../../../src/core/registry/datums.ts';
+import { copyIncrementally, RegistryState } from '../../../src/runtime/store/registry-state.ts';
 
 /**
  * Returns a batch with the sequence number `seq`. The batch writes a single key, which is named after that

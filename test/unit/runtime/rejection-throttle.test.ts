@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { RejectionThrottle } from '../../../src/runtime/rejection-throttle.js';
+import { RejectionThrottle } from '../../../src/runtime/rejection-throttle.ts';
 
 const failure = new Error('no leader');
 

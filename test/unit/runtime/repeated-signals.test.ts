@@ -5,9 +5,9 @@ import { Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { gate } from '../../support/promises.js';
-import { TestStore } from '../../support/virtual/store.js';
-import { World } from '../../support/virtual/time.js';
+import { gate } from '../../support/promises.ts';
+import { TestStore } from '../../support/virtual/store.ts';
+import { World } from '../../support/virtual/time.ts';
 
 afterEach(() => {
   vi.restoreAllMocks();

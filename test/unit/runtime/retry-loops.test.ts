@@ -1,10 +1,10 @@
 import { type RaftError, RaftNode } from 'raftbeat';
 import { cancelRun, controlSchedule, schedule } from 'raftbeat/schedule';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { elected, KINDS } from '../../support/schedules/service.js';
-import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { elected, KINDS } from '../../support/schedules/service.ts';
+import { NodeCluster } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

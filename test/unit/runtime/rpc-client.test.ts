@@ -1,10 +1,10 @@
 import { RaftError, type RequestOptions, type Transport } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../src/runtime/clock.js';
-import { RpcClient } from '../../../src/runtime/driving/rpc-client.js';
-import { RpcStats } from '../../../src/runtime/reporting/rpc-stats.js';
-import { settle } from '../../support/promises.js';
-import { World } from '../../support/virtual/time.js';
+import { systemClock } from '../../../src/runtime/clock.ts';
+import { RpcClient } from '../../../src/runtime/driving/rpc-client.ts';
+import { RpcStats } from '../../../src/runtime/reporting/rpc-stats.ts';
+import { settle } from '../../support/promises.ts';
+import { World } from '../../support/virtual/time.ts';
 
 /** A transport that never replies, and records the options of each request. */
 function silent(): { transport: Transport; options: RequestOptions[] } {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { RpcStats } from '../../../src/runtime/reporting/rpc-stats.js';
-import { B } from '../../support/constants.js';
+import { RpcStats } from '../../../src/runtime/reporting/rpc-stats.ts';
+import { B } from '../../support/constants.ts';
 
 function afterBadVote(message = 'malformed'): RpcStats {
   const stats = new RpcStats();

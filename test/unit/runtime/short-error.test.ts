@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { reasonOf } from '../../../src/runtime/reason.js';
-import { shortError } from '../../../src/runtime/short-error.js';
+import { reasonOf } from '../../../src/runtime/reason.ts';
+import { shortError } from '../../../src/runtime/short-error.ts';
 
 test.each([
   [{ status: 502, error: 'quota exceeded', token: 'secret' }, '502 quota exceeded'],

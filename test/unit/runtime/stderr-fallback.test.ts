@@ -6,8 +6,8 @@ import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import type { LeaseAddress } from '../../../src/replicas/kubernetes/api.js';
-import { errorOf } from '../../../src/replicas/kubernetes/errors.js';
+import type { LeaseAddress } from '../../../src/replicas/kubernetes/api.ts';
+import { errorOf } from '../../../src/replicas/kubernetes/errors.ts';
 
 const ignore = (): void => {};
 

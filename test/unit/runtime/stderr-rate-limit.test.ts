@@ -2,8 +2,8 @@ import { type Elector, type Logger, RaftError, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { schedule } from 'raftbeat/schedule';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { KINDS, type Kind, Service } from '../../support/schedules/service.js';
-import { World } from '../../support/virtual/time.js';
+import { KINDS, type Kind, Service } from '../../support/schedules/service.ts';
+import { World } from '../../support/virtual/time.ts';
 
 const WINDOW_MS = 10_000;
 

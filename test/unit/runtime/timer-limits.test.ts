@@ -1,8 +1,8 @@
 import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { MAX_MS } from '../../../src/core/timing.js';
-import { systemClock } from '../../../src/runtime/clock.js';
+import { MAX_MS } from '../../../src/core/timing.ts';
+import { systemClock } from '../../../src/runtime/clock.ts';
 
 // Like Node, the fake timers fire after 1 ms if the delay exceeds 2^31 - 1 ms.
 beforeEach(() => void vi.useFakeTimers());

@@ -6,8 +6,8 @@ import { NacosDatumFiles } from 'raftbeat/nacos';
 import { inMemory, Replica } from 'raftbeat/replicas';
 import { simulate } from 'raftbeat/testing';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import type { RuntimeOptions } from '../../../src/runtime/options/options.js';
-import { cleanups } from '../../support/cleanups.js';
+import type { RuntimeOptions } from '../../../src/runtime/options/options.ts';
+import { cleanups } from '../../support/cleanups.ts';
 
 afterEach(() => void vi.unstubAllEnvs());
 

@@ -1,6 +1,6 @@
 import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { Waiters } from '../../../src/runtime/waiters.js';
+import { Waiters } from '../../../src/runtime/waiters.ts';
 
 /** A signal that counts its listeners. */
 function counted() {

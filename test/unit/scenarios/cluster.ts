@@ -1,10 +1,10 @@
 import { RaftError, type RaftReply, type RaftRequest } from 'raftbeat';
-import type { Stored } from '../../../src/runtime/store/store.js';
-import { L, LATENCY } from '../../support/core/cluster.js';
-import { deliverReply, deliverRequest, forwardedWrites } from '../../support/core/delivery.js';
-import { Log } from './log.js';
-import { Process, type Setup } from './process.js';
-import { answerText, type Kind, kindOf, msText, requestText } from './text.js';
+import type { Stored } from '../../../src/runtime/store/store.ts';
+import { L, LATENCY } from '../../support/core/cluster.ts';
+import { deliverReply, deliverRequest, forwardedWrites } from '../../support/core/delivery.ts';
+import { Log } from './log.ts';
+import { Process, type Setup } from './process.ts';
+import { answerText, type Kind, kindOf, msText, requestText } from './text.ts';
 
 /** Executes one scenario command. */
 export type Command = (cluster: ScenarioCluster, words: readonly string[]) => void;

@@ -1,11 +1,11 @@
 import type { Member, RaftRequest, RulesName } from 'raftbeat';
-import { REGISTRY_LIMITS } from '../../../src/core/registry/limits.js';
-import type { Stored } from '../../../src/runtime/store/store.js';
-import { IN_USE, L, peer } from '../../support/core/cluster.js';
-import { type Command, type Filter, fits, type Mail, ScenarioCluster } from './cluster.js';
-import type { Setup } from './process.js';
-import { REGISTRY_COMMANDS } from './registry-commands.js';
-import { answerText, KINDS, stateText } from './text.js';
+import { REGISTRY_LIMITS } from '../../../src/core/registry/limits.ts';
+import type { Stored } from '../../../src/runtime/store/store.ts';
+import { IN_USE, L, peer } from '../../support/core/cluster.ts';
+import { type Command, type Filter, fits, type Mail, ScenarioCluster } from './cluster.ts';
+import type { Setup } from './process.ts';
+import { REGISTRY_COMMANDS } from './registry-commands.ts';
+import { answerText, KINDS, stateText } from './text.ts';
 
 /** Interprets scenario commands. The first must be `peers`, which creates the cluster. */
 export class Scenario {

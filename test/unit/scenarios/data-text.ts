@@ -1,11 +1,11 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
-import type { AnswerOutput } from '../../../src/core/outputs.js';
-import type { DataChanges, Op } from '../../../src/core/registry/datum.js';
-import type { DatumChange, Datums } from '../../../src/core/registry/datums.js';
-import { decodeMembers, MEMBERS_KEY } from '../../../src/core/registry/members.js';
-import type { BeatData, BeatDataReply } from '../../../src/core/registry/messages.js';
-import type { Revision } from '../../../src/core/revision.js';
-import { sameRevision } from '../../../src/core/revision.js';
+import type { AnswerOutput } from '../../../src/core/outputs.ts';
+import type { DataChanges, Op } from '../../../src/core/registry/datum.ts';
+import type { DatumChange, Datums } from '../../../src/core/registry/datums.ts';
+import { decodeMembers, MEMBERS_KEY } from '../../../src/core/registry/members.ts';
+import type { BeatData, BeatDataReply } from '../../../src/core/registry/messages.ts';
+import type { Revision } from '../../../src/core/revision.ts';
+import { sameRevision } from '../../../src/core/revision.ts';
 
 /** Formats a revision, such as `2/7`. */
 function revisionText({ term, seq }: Revision): string {

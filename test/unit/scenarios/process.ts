@@ -1,15 +1,15 @@
 import type { Member, Output, RaftCore, RaftError, RulesName } from 'raftbeat';
-import type { SaveOutput } from '../../../src/core/outputs.js';
-import type { DatumChange } from '../../../src/core/registry/datums.js';
-import type { RegistryLimits } from '../../../src/core/registry/limits.js';
-import { MEMBERS_KEY } from '../../../src/core/registry/members.js';
-import type { Stored } from '../../../src/runtime/store/store.js';
-import { TIMING } from '../../support/core/cluster.js';
-import { CoreWithDisk } from '../../support/core/core-with-disk.js';
-import { requestOf } from '../../support/core/delivery.js';
-import type { ScenarioCluster } from './cluster.js';
-import { changesText, savedText } from './data-text.js';
-import { ROUNDS, stateText } from './text.js';
+import type { SaveOutput } from '../../../src/core/outputs.ts';
+import type { DatumChange } from '../../../src/core/registry/datums.ts';
+import type { RegistryLimits } from '../../../src/core/registry/limits.ts';
+import { MEMBERS_KEY } from '../../../src/core/registry/members.ts';
+import type { Stored } from '../../../src/runtime/store/store.ts';
+import { TIMING } from '../../support/core/cluster.ts';
+import { CoreWithDisk } from '../../support/core/core-with-disk.ts';
+import { requestOf } from '../../support/core/delivery.ts';
+import type { ScenarioCluster } from './cluster.ts';
+import { changesText, savedText } from './data-text.ts';
+import { ROUNDS, stateText } from './text.ts';
 
 /** The configuration shared by a scenario's nodes. */
 export interface Setup {

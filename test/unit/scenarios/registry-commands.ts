@@ -1,11 +1,11 @@
 import { RaftError } from 'raftbeat';
-import type { AnswerOutput } from '../../../src/core/outputs.js';
-import type { MemberChange } from '../../../src/core/registry/members.js';
-import type { ForwardedWrite } from '../../../src/core/registry/messages.js';
-import { catchRejection } from '../../support/core/delivery.js';
-import type { Command, ScenarioCluster } from './cluster.js';
-import { heldText, resultText, writeText } from './data-text.js';
-import type { Process } from './process.js';
+import type { AnswerOutput } from '../../../src/core/outputs.ts';
+import type { MemberChange } from '../../../src/core/registry/members.ts';
+import type { ForwardedWrite } from '../../../src/core/registry/messages.ts';
+import { catchRejection } from '../../support/core/delivery.ts';
+import type { Command, ScenarioCluster } from './cluster.ts';
+import { heldText, resultText, writeText } from './data-text.ts';
+import type { Process } from './process.ts';
 
 /** The commands for a registry (protocol, section 4). */
 export const REGISTRY_COMMANDS: Readonly<Record<string, Command>> = {

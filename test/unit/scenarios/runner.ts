@@ -1,4 +1,4 @@
-import { Scenario } from './commands.js';
+import { Scenario } from './commands.ts';
 
 /**
  * Runs a scenario file. Each block has comments (`#`), commands, a `----` line and the expected output, and

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { rerun } from './runner.js';
+import { rerun } from './runner.ts';
 
 const CASES = new URL('../scenarios/cases/', import.meta.url);
 

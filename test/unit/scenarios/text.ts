@@ -1,5 +1,5 @@
 import { type PeerReply, type PeerSnapshot, RaftError, type RaftReply, type RaftRequest } from 'raftbeat';
-import { askedText, beatAnswerText, beatText, givenText } from './data-text.js';
+import { askedText, beatAnswerText, beatText, givenText } from './data-text.ts';
 
 /** The message kinds in the scenario language. */
 export const KINDS = ['pre-vote', 'vote', 'beat', 'transfer', 'peer', 'write', 'keys', 'datums'] as const;

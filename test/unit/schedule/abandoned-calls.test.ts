@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { A } from '../../support/constants.js';
-import { forbidUnhandledRejections, gate } from '../../support/promises.js';
-import { hang, iso, ScheduleCluster, untilAborted } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault, KINDS } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
+import { A } from '../../support/constants.ts';
+import { forbidUnhandledRejections, gate } from '../../support/promises.ts';
+import { hang, iso, ScheduleCluster, untilAborted } from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, fault, KINDS } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.ts';
 
 forbidUnhandledRejections();
 

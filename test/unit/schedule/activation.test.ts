@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { Activation } from '../../../src/schedule/activation.js';
-import { StartupRun } from '../../../src/schedule/running/startup-run.js';
-import { INITIAL, type Run, type State } from '../../../src/schedule/state/state.js';
+import { Activation } from '../../../src/schedule/activation.ts';
+import { StartupRun } from '../../../src/schedule/running/startup-run.ts';
+import { INITIAL, type Run, type State } from '../../../src/schedule/state/state.ts';
 
 /** Registers a schedule at 100 ms, and then moves to 500 ms. The wall clock is 1,000 ms ahead. */
 function register(allowedSince?: number) {

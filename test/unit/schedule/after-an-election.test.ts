@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { EVERY_SECOND } from '../../support/schedules/schedule-cluster.js';
-import { KINDS, Service } from '../../support/schedules/service.js';
+import { EVERY_SECOND } from '../../support/schedules/schedule-cluster.ts';
+import { KINDS, Service } from '../../support/schedules/service.ts';
 
 const OPTIONS = { cron: EVERY_SECOND, catchUp: 'none', maxAttempts: 1 } as const;
 

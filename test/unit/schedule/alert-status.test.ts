@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { describeList, describeSchedule } from '../../../src/cli/schedules/format.js';
-import { statusOf } from '../../../src/observe/page/diagnosis.js';
-import { describeRecentLoss } from '../../../src/wire/recent-loss.js';
-import { fail, iso, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { elected, type Instance, KINDS } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { describeList, describeSchedule } from '../../../src/cli/schedules/format.ts';
+import { statusOf } from '../../../src/observe/page/diagnosis.ts';
+import { describeRecentLoss } from '../../../src/wire/recent-loss.ts';
+import { fail, iso, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { elected, type Instance, KINDS } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
 
 const reportOf = ({ status, faults, attempts }: Instance) => ({
   ...status,

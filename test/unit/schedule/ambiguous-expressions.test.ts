@@ -1,9 +1,9 @@
 import { CronExpressionParser } from 'cron-parser';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
-import { resolveSchedule } from '../../../src/schedule/options.js';
-import { elected, KINDS } from '../../support/schedules/service.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
+import { resolveSchedule } from '../../../src/schedule/options.ts';
+import { elected, KINDS } from '../../support/schedules/service.ts';
 
 /** A Monday. */
 const FROM = Date.parse('2027-01-04T11:20:30Z');

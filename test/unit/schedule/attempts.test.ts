@@ -1,7 +1,7 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { A, B, C } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
+import { A, B, C } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
 import {
   delay,
   EVERY_SECOND,
@@ -12,9 +12,9 @@ import {
   ScheduleCluster,
   START,
   wallMs,
-} from '../../support/schedules/schedule-cluster.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
-import { slowTest } from '../../support/sweeps.js';
+} from '../../support/schedules/schedule-cluster.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
+import { slowTest } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { addPoller } from '../../support/schedules/poller.js';
-import { fail } from '../../support/schedules/schedule-cluster.js';
-import { elected, type Job, type Kind, Service } from '../../support/schedules/service.js';
-import { slowTest } from '../../support/sweeps.js';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { addPoller } from '../../support/schedules/poller.ts';
+import { fail } from '../../support/schedules/schedule-cluster.ts';
+import { elected, type Job, type Kind, Service } from '../../support/schedules/service.ts';
+import { slowTest } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

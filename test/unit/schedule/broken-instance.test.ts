@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { fail, hang, untilAborted } from '../../support/schedules/schedule-cluster.js';
-import { elected, KINDS, type Kind } from '../../support/schedules/service.js';
-import { sweepOr } from '../../support/sweeps.js';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { fail, hang, untilAborted } from '../../support/schedules/schedule-cluster.ts';
+import { elected, KINDS, type Kind } from '../../support/schedules/service.ts';
+import { sweepOr } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

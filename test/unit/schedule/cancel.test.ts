@@ -1,10 +1,10 @@
 import { cancelRun, type ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { cancelStateOf } from '../../../src/wire/attempts.js';
-import { A } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { fail, hang, iso, untilAborted, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { cancelStateOf } from '../../../src/wire/attempts.ts';
+import { A } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { fail, hang, iso, untilAborted, wallMs } from '../../support/schedules/schedule-cluster.ts';
 import {
   elected,
   fault,
@@ -12,8 +12,8 @@ import {
   type Job,
   type Kind,
   type Service,
-} from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+} from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
 
 forbidUnhandledRejections();
 

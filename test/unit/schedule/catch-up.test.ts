@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest';
-import { Backlog } from '../../../src/schedule/calendar/backlog.js';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
-import { A, B, C } from '../../support/constants.js';
+import { Backlog } from '../../../src/schedule/calendar/backlog.ts';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
+import { A, B, C } from '../../support/constants.ts';
 import {
   DAY,
   delay,
@@ -9,10 +9,10 @@ import {
   iso,
   ScheduleCluster,
   wallMs,
-} from '../../support/schedules/schedule-cluster.js';
-import { fault } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
-import { World } from '../../support/virtual/time.js';
+} from '../../support/schedules/schedule-cluster.ts';
+import { fault } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.ts';
+import { World } from '../../support/virtual/time.ts';
 
 describe('catching up on missed runs', () => {
   test.each([

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { A, B } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
+import { A, B } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
 import {
   DAY,
   EVERY_SECOND,
@@ -9,10 +9,10 @@ import {
   ScheduleCluster,
   START,
   wallMs,
-} from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, FAILOVER_MS, fault } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
-import { slowTest } from '../../support/sweeps.js';
+} from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, FAILOVER_MS, fault } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.ts';
+import { slowTest } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

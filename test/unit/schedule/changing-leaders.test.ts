@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { L } from '../../support/constants.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { EVERY_MINUTE, elected } from '../../support/schedules/service.js';
-import { LOSE } from '../../support/virtual/network.js';
+import { L } from '../../support/constants.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { EVERY_MINUTE, elected } from '../../support/schedules/service.ts';
+import { LOSE } from '../../support/virtual/network.ts';
 
 test('a run is reported as overdue if each leader loses its lease when it claims the run', async () => {
   const service = (await elected('nodes')).add();

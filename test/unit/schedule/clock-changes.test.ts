@@ -1,7 +1,7 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { A, B } from '../../support/constants.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { A, B } from '../../support/constants.ts';
 import {
   DAY,
   EVERY_SECOND,
@@ -10,9 +10,9 @@ import {
   ScheduleCluster,
   START,
   wallMs,
-} from '../../support/schedules/schedule-cluster.js';
-import { fault } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
+} from '../../support/schedules/schedule-cluster.ts';
+import { fault } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.ts';
 
 /** Returns a one-node cluster with very long timeouts, so that days of virtual time pass quickly. */
 const quietCluster = (): ScheduleCluster =>

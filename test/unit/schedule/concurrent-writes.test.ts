@@ -1,13 +1,13 @@
 import { controlSchedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { CallLimit } from '../../../src/runtime/call-limit.js';
-import { RecordStore } from '../../../src/schedule/state/record-store.js';
-import { INITIAL, type State } from '../../../src/schedule/state/state.js';
-import { inRegistry } from '../../../src/schedule/state/store.js';
-import { A, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { ScheduleCluster, START } from '../../support/schedules/schedule-cluster.js';
+import { CallLimit } from '../../../src/runtime/call-limit.ts';
+import { RecordStore } from '../../../src/schedule/state/record-store.ts';
+import { INITIAL, type State } from '../../../src/schedule/state/state.ts';
+import { inRegistry } from '../../../src/schedule/state/store.ts';
+import { A, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { ScheduleCluster, START } from '../../support/schedules/schedule-cluster.ts';
 
 forbidUnhandledRejections();
 

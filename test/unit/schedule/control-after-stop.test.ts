@@ -1,7 +1,7 @@
 import { controlSchedule } from 'raftbeat/schedule';
 import { expect, test } from 'vitest';
-import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
-import { elected, KINDS } from '../../support/schedules/service.js';
+import { ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
+import { elected, KINDS } from '../../support/schedules/service.ts';
 
 const badOption = (text: string) =>
   expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(text) });

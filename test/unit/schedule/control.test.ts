@@ -1,13 +1,13 @@
 import type { RaftNode } from 'raftbeat';
 import { controlSchedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { A } from '../../support/constants.js';
-import { forbidUnhandledRejections, gate } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { fail, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { type Job, Service } from '../../support/schedules/service.js';
-import { singleNode } from '../../support/schedules/stored-state.js';
-import { slowTest } from '../../support/sweeps.js';
+import { A } from '../../support/constants.ts';
+import { forbidUnhandledRejections, gate } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { fail, iso, START, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { type Job, Service } from '../../support/schedules/service.ts';
+import { singleNode } from '../../support/schedules/stored-state.ts';
+import { slowTest } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

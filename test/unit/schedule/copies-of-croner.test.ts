@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
 
 // The mock imitates an old version of croner, which lacks the `fixedTimeRule` option.
 vi.mock('croner', () => ({

@@ -2,9 +2,9 @@ import { createRequire } from 'node:module';
 import { RaftNode } from 'raftbeat';
 import { controlSchedule } from 'raftbeat/schedule';
 import { expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { A } from '../../support/constants.js';
-import { elected } from '../../support/schedules/service.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { A } from '../../support/constants.ts';
+import { elected } from '../../support/schedules/service.ts';
 
 test('controlSchedule() gives a clear error for a schedule registered through another installed copy of raftbeat', async () => {
   const other = createRequire(import.meta.url)('../../../dist/cjs/schedule/index.cjs');

@@ -1,11 +1,11 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
-import { JobRunner } from '../../../src/runtime/jobs/job-runner.js';
-import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
-import { Runner } from '../../../src/schedule/running/runner.js';
-import { A, B, C } from '../../support/constants.js';
-import { fail, hang, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
-import { slowTest } from '../../support/sweeps.js';
+import { JobRunner } from '../../../src/runtime/jobs/job-runner.ts';
+import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.ts';
+import { Runner } from '../../../src/schedule/running/runner.ts';
+import { A, B, C } from '../../support/constants.ts';
+import { fail, hang, ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
+import { slowTest } from '../../support/sweeps.ts';
 
 test('a schedule tracks the async context only while a run is in progress', async () => {
   const cluster = new ScheduleCluster();

@@ -1,8 +1,8 @@
 // A schedule that sets no option but its record.
 import { describe, expect, test } from 'vitest';
-import { forbidUnhandledRejections, outcome } from '../../support/promises.js';
-import { fail, untilAborted, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault, type Job, KINDS, Service } from '../../support/schedules/service.js';
+import { forbidUnhandledRejections, outcome } from '../../support/promises.ts';
+import { fail, untilAborted, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, fault, type Job, KINDS, Service } from '../../support/schedules/service.ts';
 
 forbidUnhandledRejections();
 

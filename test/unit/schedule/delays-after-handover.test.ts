@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { fail, untilAborted } from '../../support/schedules/schedule-cluster.js';
-import { elected } from '../../support/schedules/service.js';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { fail, untilAborted } from '../../support/schedules/schedule-cluster.ts';
+import { elected } from '../../support/schedules/service.ts';
 
 test.each(kindsOr('replicas'))('on %s, a handover does not advance retryDelaysMs', async (kind) => {
   const service = await elected(kind);

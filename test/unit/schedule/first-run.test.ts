@@ -1,10 +1,10 @@
 import { startJobs } from 'raftbeat/jobs';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { fail } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, KINDS, type Service } from '../../support/schedules/service.js';
-import { seeds } from '../../support/sweeps.js';
-import { World } from '../../support/virtual/time.js';
+import { fail } from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, KINDS, type Service } from '../../support/schedules/service.ts';
+import { seeds } from '../../support/sweeps.ts';
+import { World } from '../../support/virtual/time.ts';
 
 const NIGHTLY = { cron: '0 3 * * *', firstRun: 'at-startup' } as const;
 

@@ -1,10 +1,10 @@
 import { Cron } from 'croner';
 import { expect, test, vi } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
-import { hasFixedLateTime } from '../../../src/schedule/calendar/midnight-gap.js';
-import { DAY_MS, offsetMs, steadyOffsetMs } from '../../../src/schedule/calendar/zone-offset.js';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { seeds } from '../../support/sweeps.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
+import { hasFixedLateTime } from '../../../src/schedule/calendar/midnight-gap.ts';
+import { DAY_MS, offsetMs, steadyOffsetMs } from '../../../src/schedule/calendar/zone-offset.ts';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { seeds } from '../../support/sweeps.ts';
 
 const CLOCK_CHANGES = [
   ['Europe/Berlin', '2024-03-31T01:00Z'],

@@ -1,11 +1,11 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { INITIAL } from '../../../src/schedule/state/state.js';
-import { WriteVolume } from '../../../src/schedule/state/write-volume.js';
-import { EVERY_SECOND } from '../../support/schedules/schedule-cluster.js';
-import { elected, KINDS, type Kind } from '../../support/schedules/service.js';
-import { storedRun } from '../../support/schedules/stored-state.js';
-import { sweepOr } from '../../support/sweeps.js';
+import { INITIAL } from '../../../src/schedule/state/state.ts';
+import { WriteVolume } from '../../../src/schedule/state/write-volume.ts';
+import { EVERY_SECOND } from '../../support/schedules/schedule-cluster.ts';
+import { elected, KINDS, type Kind } from '../../support/schedules/service.ts';
+import { storedRun } from '../../support/schedules/stored-state.ts';
+import { sweepOr } from '../../support/sweeps.ts';
 
 interface Run {
   readonly name: string;

@@ -2,9 +2,9 @@ import type { RaftNode } from 'raftbeat';
 import type { SharedRecord } from 'raftbeat/replicas';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { fail, hang, iso } from '../../support/schedules/schedule-cluster.js';
+import { L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { fail, hang, iso } from '../../support/schedules/schedule-cluster.ts';
 import {
   EVERY_MINUTE,
   elected,
@@ -13,7 +13,7 @@ import {
   type Instance,
   KINDS,
   type Service,
-} from '../../support/schedules/service.js';
+} from '../../support/schedules/service.ts';
 
 forbidUnhandledRejections();
 

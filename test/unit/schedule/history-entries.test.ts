@@ -6,10 +6,10 @@ import {
   recentOf,
   withLateEntry,
   withRecent,
-} from '../../../src/schedule/state/recent.js';
-import { INITIAL, type Run } from '../../../src/schedule/state/state.js';
-import { wallMs } from '../../support/schedules/schedule-cluster.js';
-import { storedRun } from '../../support/schedules/stored-state.js';
+} from '../../../src/schedule/state/recent.ts';
+import { INITIAL, type Run } from '../../../src/schedule/state/state.ts';
+import { wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { storedRun } from '../../support/schedules/stored-state.ts';
 
 const RUNNING = { result: 'running', finishedAtMs: null } as const;
 

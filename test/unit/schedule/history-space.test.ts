@@ -2,16 +2,16 @@ import * as fc from 'fast-check';
 import { RaftError, type ScheduleAttempt } from 'raftbeat';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { fitHistory } from '../../../src/schedule/state/history-budget.js';
-import { rankAttempts } from '../../../src/schedule/state/history-ranking.js';
-import { recentOf } from '../../../src/schedule/state/recent.js';
-import { encodeDocument, fallbackDocument } from '../../../src/schedule/state/record-document.js';
-import { INITIAL } from '../../../src/schedule/state/state.js';
-import { A } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { EVERY_SECOND, fail, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
-import { slowTest } from '../../support/sweeps.js';
+import { fitHistory } from '../../../src/schedule/state/history-budget.ts';
+import { rankAttempts } from '../../../src/schedule/state/history-ranking.ts';
+import { recentOf } from '../../../src/schedule/state/recent.ts';
+import { encodeDocument, fallbackDocument } from '../../../src/schedule/state/record-document.ts';
+import { INITIAL } from '../../../src/schedule/state/state.ts';
+import { A } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { EVERY_SECOND, fail, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.ts';
+import { slowTest } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

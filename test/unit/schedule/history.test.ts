@@ -2,12 +2,12 @@ import { RaftNode, type ScheduleAttempt, type Transport } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
-import { declareOpen } from '../../../src/runtime/open-endpoints.js';
-import { isUnauthenticated } from '../../../src/transports/http/exposure.js';
-import { cleanups } from '../../support/cleanups.js';
-import { A } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
+import { declareOpen } from '../../../src/runtime/open-endpoints.ts';
+import { isUnauthenticated } from '../../../src/transports/http/exposure.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { A } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
 import {
   delay,
   EVERY_SECOND,
@@ -16,10 +16,10 @@ import {
   iso,
   ScheduleCluster,
   wallMs,
-} from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault, type Job } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
-import { slowTest, sweepOr } from '../../support/sweeps.js';
+} from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, fault, type Job } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
+import { slowTest, sweepOr } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { A, B } from '../../support/constants.js';
-import { forbidUnhandledRejections, gate } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { hang, iso, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault } from '../../support/schedules/service.js';
-import { singleNode } from '../../support/schedules/stored-state.js';
-import { slowTest } from '../../support/sweeps.js';
+import { A, B } from '../../support/constants.ts';
+import { forbidUnhandledRejections, gate } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { hang, iso, ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, fault } from '../../support/schedules/service.ts';
+import { singleNode } from '../../support/schedules/stored-state.ts';
+import { slowTest } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

@@ -3,10 +3,10 @@
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { declareOpen } from '../../../src/runtime/open-endpoints.js';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
-import { cleanups } from '../../support/cleanups.js';
-import { A, B } from '../../support/constants.js';
+import { declareOpen } from '../../../src/runtime/open-endpoints.ts';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { A, B } from '../../support/constants.ts';
 import {
   attemptsOn,
   delay,
@@ -15,8 +15,8 @@ import {
   hang,
   ScheduleCluster,
   START,
-} from '../../support/schedules/schedule-cluster.js';
-import { HostCluster } from '../../support/virtual/host-cluster.js';
+} from '../../support/schedules/schedule-cluster.ts';
+import { HostCluster } from '../../support/virtual/host-cluster.ts';
 
 const short = (ms: number): string => new Date(ms).toISOString().slice(5, 16);
 const namesIn = ({ value }: MemoryRecord): string[] => Object.keys(JSON.parse(value!).schedules);

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { fail, hang, iso, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault, KINDS } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { fail, hang, iso, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, fault, KINDS } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
 
 forbidUnhandledRejections();
 

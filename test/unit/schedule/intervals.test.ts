@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
-import { formatInterval, parseInterval } from '../../../src/schedule/calendar/interval.js';
-import { fail, HOUR, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
+import { formatInterval, parseInterval } from '../../../src/schedule/calendar/interval.ts';
+import { fail, HOUR, ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
 
 test.each([
   ['@every 90m', 5_400],

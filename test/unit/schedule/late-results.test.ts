@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { EVERY_MINUTE, elected } from '../../support/schedules/service.js';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { EVERY_MINUTE, elected } from '../../support/schedules/service.ts';
 
 forbidUnhandledRejections();
 

@@ -3,11 +3,11 @@
 import type { Member } from 'raftbeat';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { delay, fail, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
-import { sweepOr } from '../../support/sweeps.js';
-import type { Peer } from '../../support/virtual/node-cluster.js';
+import { A, B, C, L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { delay, fail, ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
+import { sweepOr } from '../../support/sweeps.ts';
+import type { Peer } from '../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

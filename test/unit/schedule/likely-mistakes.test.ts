@@ -4,8 +4,8 @@ import { Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
-import { World } from '../../support/virtual/time.js';
+import { ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
+import { World } from '../../support/virtual/time.ts';
 
 describe('the check for an expression with both day fields', () => {
   const warningsFor = (options: object): string[] => {

@@ -1,12 +1,12 @@
 import { Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { describe, expect, test } from 'vitest';
-import { type LogFields, LogWriter } from '../../../src/runtime/reporting/logger.js';
-import { A } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { delay, EVERY_SECOND, fail, iso, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
-import { elected } from '../../support/schedules/service.js';
+import { type LogFields, LogWriter } from '../../../src/runtime/reporting/logger.ts';
+import { A } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { delay, EVERY_SECOND, fail, iso, ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
+import { elected } from '../../support/schedules/service.ts';
 
 forbidUnhandledRejections();
 

@@ -1,11 +1,11 @@
 import { describe, expect, test, vi } from 'vitest';
-import type { Run } from '../../../src/schedule/state/state.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { delay, fail, hang, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault, Service } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
-import { sweep } from '../../support/sweeps.js';
+import type { Run } from '../../../src/schedule/state/state.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { delay, fail, hang, iso, START, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, fault, Service } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
+import { sweep } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
-import { DAY } from '../../support/schedules/schedule-cluster.js';
-import { sweep } from '../../support/sweeps.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
+import { DAY } from '../../support/schedules/schedule-cluster.ts';
+import { sweep } from '../../support/sweeps.ts';
 
 describe('when daylight saving time skips the hour before midnight,', () => {
   test.each([

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
-import { MAX_COMPARED_TICKS, missedRuns } from '../../../src/schedule/calendar/missed-runs.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
+import { MAX_COMPARED_TICKS, missedRuns } from '../../../src/schedule/calendar/missed-runs.ts';
 
 /** Compares a schedule that ran every second with its successor, up to the last second of an hour. */
 function compare(cron: string) {

@@ -5,8 +5,8 @@ import { inKubernetes, inMongo, Replica, type SharedRecord } from 'raftbeat/repl
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { afterEach, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { World } from '../../support/virtual/time.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { World } from '../../support/virtual/time.ts';
 
 afterEach(() => void vi.unstubAllEnvs());
 

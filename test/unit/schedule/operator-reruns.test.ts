@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { A } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { delay, fail, iso, type ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { A } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { delay, fail, iso, type ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
 
 forbidUnhandledRejections();
 

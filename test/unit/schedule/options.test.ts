@@ -3,9 +3,9 @@ import { Replica } from 'raftbeat/replicas';
 import { type ScheduleOptions, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { A, B, C } from '../../support/constants.js';
-import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
-import { World } from '../../support/virtual/time.js';
+import { A, B, C } from '../../support/constants.ts';
+import { ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
+import { World } from '../../support/virtual/time.ts';
 
 const badOption = (text: string) => ({ code: 'BAD_OPTION', message: expect.stringContaining(text) });
 

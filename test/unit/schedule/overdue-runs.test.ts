@@ -1,10 +1,10 @@
 import { controlSchedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { A, B, C } from '../../support/constants.js';
-import { forbidUnhandledRejections, gate } from '../../support/promises.js';
-import { fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { elected, FAILOVER_MS, fault, KINDS } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { A, B, C } from '../../support/constants.ts';
+import { forbidUnhandledRejections, gate } from '../../support/promises.ts';
+import { fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { elected, FAILOVER_MS, fault, KINDS } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
 
 forbidUnhandledRejections();
 

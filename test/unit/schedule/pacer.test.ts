@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { Clock } from '../../../src/runtime/clock.js';
-import { Pacer } from '../../../src/schedule/running/pacer.js';
-import { settle } from '../../support/promises.js';
+import type { Clock } from '../../../src/runtime/clock.ts';
+import { Pacer } from '../../../src/schedule/running/pacer.ts';
+import { settle } from '../../support/promises.ts';
 
 /** Queues `count` callers that each block for `costMs`. Returns who ran in each turn of the event loop. */
 async function turnsOf(count: number, costMs: number): Promise<number[][]> {

@@ -1,7 +1,7 @@
 import { test } from 'vitest';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { FaultyRun } from '../../support/schedules/faulty-run.js';
-import { seeds } from '../../support/sweeps.js';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { FaultyRun } from '../../support/schedules/faulty-run.ts';
+import { seeds } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

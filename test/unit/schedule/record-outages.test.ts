@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
-import { A, B } from '../../support/constants.js';
-import { forbidUnhandledRejections, gate, outcome } from '../../support/promises.js';
+import { A, B } from '../../support/constants.ts';
+import { forbidUnhandledRejections, gate, outcome } from '../../support/promises.ts';
 import {
   delay,
   fail,
@@ -8,9 +8,9 @@ import {
   ScheduleCluster,
   untilAborted,
   wallMs,
-} from '../../support/schedules/schedule-cluster.js';
-import { fault } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
+} from '../../support/schedules/schedule-cluster.ts';
+import { fault } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.ts';
 
 forbidUnhandledRejections();
 

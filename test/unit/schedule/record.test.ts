@@ -2,12 +2,12 @@ import { Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
-import { A, B, C } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { delay, fail, hang, ScheduleCluster, START } from '../../support/schedules/schedule-cluster.js';
-import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
-import { HostCluster } from '../../support/virtual/host-cluster.js';
-import { World } from '../../support/virtual/time.js';
+import { A, B, C } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { delay, fail, hang, ScheduleCluster, START } from '../../support/schedules/schedule-cluster.ts';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.ts';
+import { HostCluster } from '../../support/virtual/host-cluster.ts';
+import { World } from '../../support/virtual/time.ts';
 
 forbidUnhandledRejections();
 

@@ -1,12 +1,12 @@
 import { getEventListeners } from 'node:events';
 import { RaftHost } from 'raftbeat/host';
 import { describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { A } from '../../support/constants.js';
-import { forbidUnhandledRejections, gate, outcome } from '../../support/promises.js';
-import { EVERY_SECOND, hang, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
-import { elected, KINDS } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { A } from '../../support/constants.ts';
+import { forbidUnhandledRejections, gate, outcome } from '../../support/promises.ts';
+import { EVERY_SECOND, hang, ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
+import { elected, KINDS } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.ts';
 
 forbidUnhandledRejections();
 

@@ -2,10 +2,10 @@ import { checkVoters, type Member, RaftError, type RaftNode } from 'raftbeat';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { A, B, C } from '../../support/constants.js';
-import { forbidUnhandledRejections, outcome } from '../../support/promises.js';
-import { hang } from '../../support/schedules/schedule-cluster.js';
-import { elected, type Instance, type Job } from '../../support/schedules/service.js';
+import { A, B, C } from '../../support/constants.ts';
+import { forbidUnhandledRejections, outcome } from '../../support/promises.ts';
+import { hang } from '../../support/schedules/schedule-cluster.ts';
+import { elected, type Instance, type Job } from '../../support/schedules/service.ts';
 
 forbidUnhandledRejections();
 

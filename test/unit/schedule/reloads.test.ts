@@ -1,9 +1,9 @@
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { hang, iso } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault, type Instance, type Job } from '../../support/schedules/service.js';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { hang, iso } from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, fault, type Instance, type Job } from '../../support/schedules/service.ts';
 
 forbidUnhandledRejections();
 

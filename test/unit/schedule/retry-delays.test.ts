@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { delay, fail, untilAborted, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { elected, Service } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
-import { slowTest } from '../../support/sweeps.js';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { delay, fail, untilAborted, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { elected, Service } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
+import { slowTest } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

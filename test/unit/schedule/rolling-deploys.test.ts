@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { A } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
+import { A } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
 import {
   hang,
   iso,
@@ -9,10 +9,10 @@ import {
   START,
   untilAborted,
   wallMs,
-} from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, type Job } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
-import { slowTest, sweep } from '../../support/sweeps.js';
+} from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, type Job } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
+import { slowTest, sweep } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

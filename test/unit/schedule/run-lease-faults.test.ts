@@ -2,11 +2,11 @@ import type { RaftNode } from 'raftbeat';
 import type { SharedRecord } from 'raftbeat/replicas';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { fail, hang, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, type Job, KINDS, type Kind } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
-import { sweepOr } from '../../support/sweeps.js';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { fail, hang, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, type Job, KINDS, type Kind } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
+import { sweepOr } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
-import type { TaskHooks } from '../../../src/runtime/jobs/types.js';
-import { RunLease } from '../../../src/schedule/running/run-lease.js';
-import { World } from '../../support/virtual/time.js';
+import type { TaskHooks } from '../../../src/runtime/jobs/types.ts';
+import { RunLease } from '../../../src/schedule/running/run-lease.ts';
+import { World } from '../../support/virtual/time.ts';
 
 /** Starts a run lease of 8 s, under a leader whose own lease was last renewed 300 ms ago. */
 function start(clockDrift = 0) {

@@ -2,16 +2,16 @@ import type { RaftGroup } from 'raftbeat/host';
 import type { SharedRecord } from 'raftbeat/replicas';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { forbidUnhandledRejections, gate } from '../../support/promises.js';
-import { fail, hang, iso } from '../../support/schedules/schedule-cluster.js';
+import { forbidUnhandledRejections, gate } from '../../support/promises.ts';
+import { fail, hang, iso } from '../../support/schedules/schedule-cluster.ts';
 import {
   EVERY_MINUTE,
   elected,
   type Instance,
   type Job,
   type Kind,
-} from '../../support/schedules/service.js';
-import { sweepOr } from '../../support/sweeps.js';
+} from '../../support/schedules/service.ts';
+import { sweepOr } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

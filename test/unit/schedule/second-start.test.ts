@@ -2,8 +2,8 @@ import { type Jobs, startJobs } from 'raftbeat/jobs';
 import type { ReplicaOptions, SharedRecord } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { fakeTimers } from '../../support/fake-timers.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { fakeTimers } from '../../support/fake-timers.ts';
 
 const WARNING = { code: 'JOB_NOT_RUNNING', message: expect.stringMatching(/development\.md.*label/) };
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
-import { entryOf } from '../../../src/schedule/state/recent.js';
-import { RECENT_LOSS_MS, SeenLoss } from '../../../src/schedule/state/seen-loss.js';
-import { INITIAL } from '../../../src/schedule/state/state.js';
-import { wallMs } from '../../support/schedules/schedule-cluster.js';
-import { storedRun } from '../../support/schedules/stored-state.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
+import { entryOf } from '../../../src/schedule/state/recent.ts';
+import { RECENT_LOSS_MS, SeenLoss } from '../../../src/schedule/state/seen-loss.ts';
+import { INITIAL } from '../../../src/schedule/state/state.ts';
+import { wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { storedRun } from '../../support/schedules/stored-state.ts';
 
 const LOST_AT = 45;
 const runs = (first: number, last: number) => ({ firstMs: wallMs(first), lastMs: wallMs(last) });

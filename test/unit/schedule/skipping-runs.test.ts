@@ -2,7 +2,7 @@
 import { startJobs } from 'raftbeat/jobs';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { World } from '../../support/virtual/time.js';
+import { World } from '../../support/virtual/time.ts';
 
 const HOUR_MS = 3_600_000;
 

@@ -2,9 +2,9 @@ import { CronTime } from 'cron';
 import { CronExpressionParser } from 'cron-parser';
 import { createTask } from 'node-cron';
 import { afterEach, expect, test, vi } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { seeds } from '../../support/sweeps.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { seeds } from '../../support/sweeps.ts';
 
 const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ');
 const MONTHS = 'January February March April May June July August September October November December'.split(

@@ -1,8 +1,8 @@
 // For schedules, a switch must have the effect of stopping one stack and starting the other at that moment.
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { expect, test } from 'vitest';
-import { type Instance, Service } from '../../support/schedules/service.js';
-import { sweep, sweepOr } from '../../support/sweeps.js';
+import { type Instance, Service } from '../../support/schedules/service.ts';
+import { sweep, sweepOr } from '../../support/sweeps.ts';
 
 /** A stack's version of the schedule, or null if the stack lacks it. */
 type Version = Partial<ScheduleOptions> | null;

@@ -3,8 +3,8 @@ import { Replica, type ReplicaOptions, type SharedRecord } from 'raftbeat/replic
 import { controlSchedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { fakeTimers } from '../../support/fake-timers.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { fakeTimers } from '../../support/fake-timers.ts';
 
 const REPORT = { name: 'report', cron: '0 3 * * *' };
 const DUE_MS = Date.parse('2027-01-10T03:00:00Z');

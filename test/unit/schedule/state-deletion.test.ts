@@ -1,17 +1,17 @@
 import { describe, expect, test } from 'vitest';
-import { A, B } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { delay, fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { A, B } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { delay, fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.ts';
 import {
   EVERY_MINUTE,
   elected,
   type Instance,
   type Job,
   type Service,
-} from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
-import { slowTest } from '../../support/sweeps.js';
+} from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
+import { slowTest } from '../../support/sweeps.ts';
 
 forbidUnhandledRejections();
 

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
-import { withOutcome, withRun } from '../../../src/schedule/state/outcomes.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
+import { withOutcome, withRun } from '../../../src/schedule/state/outcomes.ts';
 import {
   decodeState,
   isSameWrite,
   type Run,
   type State,
   withDefinition,
-} from '../../../src/schedule/state/state.js';
+} from '../../../src/schedule/state/state.ts';
 
 const CALENDAR = new Calendar('* * * * * *', 'UTC');
 const RUN: Run = {

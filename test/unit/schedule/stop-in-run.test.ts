@@ -1,7 +1,7 @@
 import { outsideJob } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { A } from '../../support/constants.js';
-import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import { A } from '../../support/constants.ts';
+import { ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
 
 test('if a job stops its own node through outsideJob(), the run is recorded and is not repeated', async () => {
   const cluster = new ScheduleCluster();

@@ -2,8 +2,8 @@
 // them, so add samples but never edit them.
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { A } from '../../support/constants.js';
-import { ScheduleCluster, START } from '../../support/schedules/schedule-cluster.js';
+import { A } from '../../support/constants.ts';
+import { ScheduleCluster, START } from '../../support/schedules/schedule-cluster.ts';
 
 const FORMAT_1 = {
   key: 'raftbeat/schedules/report',

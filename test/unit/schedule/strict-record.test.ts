@@ -3,7 +3,7 @@ import type { SharedRecord } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
-import { World } from '../../support/virtual/time.js';
+import { World } from '../../support/virtual/time.ts';
 
 function checkSize(text: string): void {
   if (text.length > 900) throw new Error('value too long for type character varying(900)');

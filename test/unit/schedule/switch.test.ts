@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
-import type { Registration } from '../../../src/schedule/registration.js';
-import { replacesFromMs } from '../../../src/schedule/running/switch.js';
-import { INITIAL, withDefinition } from '../../../src/schedule/state/state.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
+import type { Registration } from '../../../src/schedule/registration.ts';
+import { replacesFromMs } from '../../../src/schedule/running/switch.ts';
+import { INITIAL, withDefinition } from '../../../src/schedule/state/state.ts';
 
 /** Both expressions contain the run at 10 s, and the switch follows two seconds later. */
 const SWITCH = {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import type { Registration } from '../../../src/schedule/registration.js';
-import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.js';
-import { INITIAL } from '../../../src/schedule/state/state.js';
-import { World } from '../../support/virtual/time.js';
+import type { Registration } from '../../../src/schedule/registration.ts';
+import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.ts';
+import { INITIAL } from '../../../src/schedule/state/state.ts';
+import { World } from '../../support/virtual/time.ts';
 
 /** Watches a running attempt with a run lease of 8 s. */
 function watch(runTerm: number | null, leaderTerm: number | null, knowledge = {}) {

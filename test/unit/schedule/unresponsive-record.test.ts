@@ -1,7 +1,7 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { outcome } from '../../support/promises.js';
-import { KINDS, Service } from '../../support/schedules/service.js';
+import { outcome } from '../../support/promises.ts';
+import { KINDS, Service } from '../../support/schedules/service.ts';
 
 test.each(KINDS)(
   'on %s, schedule() resolves within 6 s of stop(), even if the database does not respond',

@@ -1,11 +1,11 @@
 // With `catchUp: 'none'`, a late run starts only if it has waited for a manual run or a delayed retry.
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { expect, test, vi } from 'vitest';
-import type { State } from '../../../src/schedule/state/state.js';
-import { kindsOr } from '../../support/schedules/kinds.js';
-import { fail, hang, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, type Job } from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import type { State } from '../../../src/schedule/state/state.ts';
+import { kindsOr } from '../../support/schedules/kinds.ts';
+import { fail, hang, iso, START, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { EVERY_MINUTE, elected, type Job } from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
 
 const DELAYS = { retryDelaysMs: [60_000] };
 const REQUEST = { requestedRunAtMs: wallMs(1) };

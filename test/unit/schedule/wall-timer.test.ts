@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
-import { WallTimer } from '../../../src/schedule/running/timers.js';
-import { wallMs } from '../../support/schedules/schedule-cluster.js';
-import { World } from '../../support/virtual/time.js';
+import { WallTimer } from '../../../src/schedule/running/timers.ts';
+import { wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { World } from '../../support/virtual/time.ts';
 
 /** Waits for the given seconds with a timer that polls once a second, and notes when each wait ends. */
 function waitFor(...seconds: number[]) {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar/calendar.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
 
 test.each([
   ['0 % * * *', '22-2', '22-23,0-2'],

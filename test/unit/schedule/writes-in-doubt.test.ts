@@ -2,9 +2,9 @@ import type { RaftNode } from 'raftbeat';
 import type { SharedRecord } from 'raftbeat/replicas';
 import { cancelRun } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { L } from '../../support/constants.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { fail, iso } from '../../support/schedules/schedule-cluster.js';
+import { L } from '../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { fail, iso } from '../../support/schedules/schedule-cluster.ts';
 import {
   EVERY_MINUTE,
   elected,
@@ -13,8 +13,8 @@ import {
   KINDS,
   type Kind,
   type Service,
-} from '../../support/schedules/service.js';
-import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+} from '../../support/schedules/service.ts';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
 
 forbidUnhandledRejections();
 

@@ -1,18 +1,18 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { RaftError } from '../../../src/core/errors.js';
-import type { StoredState } from '../../../src/core/outputs.js';
-import { MemoryStore } from '../../../src/runtime/store/memory-store.js';
-import type { RaftStore } from '../../../src/runtime/store/store.js';
-import { FileStore } from '../../../src/stores/file/file.js';
-import { LmdbStore } from '../../../src/stores/lmdb.js';
-import { check } from '../../../src/testing/contract.js';
-import type { StoreHarness, StorePlace } from '../../../src/testing/store-bench.js';
-import { stateRules, storeContract } from '../../../src/testing/store-contract.js';
-import { testContract } from '../../support/contract-tests.js';
-import { failingCases, testAgainstFaultyStores } from '../../support/stores/faulty-stores.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { RaftError } from '../../../src/core/errors.ts';
+import type { StoredState } from '../../../src/core/outputs.ts';
+import { MemoryStore } from '../../../src/runtime/store/memory-store.ts';
+import type { RaftStore } from '../../../src/runtime/store/store.ts';
+import { FileStore } from '../../../src/stores/file/file.ts';
+import { LmdbStore } from '../../../src/stores/lmdb.ts';
+import { check } from '../../../src/testing/contract.ts';
+import type { StoreHarness, StorePlace } from '../../../src/testing/store-bench.ts';
+import { stateRules, storeContract } from '../../../src/testing/store-contract.ts';
+import { testContract } from '../../support/contract-tests.ts';
+import { failingCases, testAgainstFaultyStores } from '../../support/stores/faulty-stores.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const memory: StoreHarness = {
   create: async () => ({ open: () => new MemoryStore(), dispose: async () => {} }),

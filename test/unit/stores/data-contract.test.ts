@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import type { StoredState } from '../../../src/core/outputs.js';
-import type { Batch, DataChanges, Op, StoredDatum } from '../../../src/core/registry/datum.js';
-import type { Revision } from '../../../src/core/revision.js';
-import type { RaftStore, Stored } from '../../../src/runtime/store/store.js';
-import type { StoreHarness } from '../../../src/testing/store-bench.js';
-import { storeContract } from '../../../src/testing/store-contract.js';
-import { skippedCases, testAgainstFaultyStores } from '../../support/stores/faulty-stores.js';
+import type { StoredState } from '../../../src/core/outputs.ts';
+import type { Batch, DataChanges, Op, StoredDatum } from '../../../src/core/registry/datum.ts';
+import type { Revision } from '../../../src/core/revision.ts';
+import type { RaftStore, Stored } from '../../../src/runtime/store/store.ts';
+import type { StoreHarness } from '../../../src/testing/store-bench.ts';
+import { storeContract } from '../../../src/testing/store-contract.ts';
+import { skippedCases, testAgainstFaultyStores } from '../../support/stores/faulty-stores.ts';
 
 const ORDER = 'reads batches back in order';
 const SEVERAL = 'one save appends several batches';

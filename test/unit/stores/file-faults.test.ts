@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { StoredState } from '../../../src/core/outputs.js';
-import type { Batch } from '../../../src/core/registry/datum.js';
-import { FileStore } from '../../../src/stores/file/file.js';
-import { sweepOr } from '../../support/sweeps.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import type { StoredState } from '../../../src/core/outputs.ts';
+import type { Batch } from '../../../src/core/registry/datum.ts';
+import { FileStore } from '../../../src/stores/file/file.ts';
+import { sweepOr } from '../../support/sweeps.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 interface InjectedFaults {
   failAt: number | null;

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import type { StoredState } from 'raftbeat';
 import { FileGroupStore, type FileGroupStoreOptions } from 'raftbeat/file';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { sweepOr } from '../../support/sweeps.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { sweepOr } from '../../support/sweeps.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const IP = 'a:1';
 const STATE: StoredState = { term: 7, voteFor: 'b:1', promisedMs: 0.5 };

@@ -7,12 +7,12 @@ import { join } from 'node:path';
 import { setImmediate as tick } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { RaftError, type RaftErrorCode } from '../../../src/core/errors.js';
-import type { StoredState } from '../../../src/core/outputs.js';
-import { FileStore } from '../../../src/stores/file/file.js';
-import { sweepOr } from '../../support/sweeps.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { type StoreProcess, withStoreProcesses } from './store-process.js';
+import { RaftError, type RaftErrorCode } from '../../../src/core/errors.ts';
+import type { StoredState } from '../../../src/core/outputs.ts';
+import { FileStore } from '../../../src/stores/file/file.ts';
+import { sweepOr } from '../../support/sweeps.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { type StoreProcess, withStoreProcesses } from './store-process.ts';
 
 const IP = 'a:1';
 const STATE: StoredState = { term: 7, voteFor: 'b:1', promisedMs: 0.5 };

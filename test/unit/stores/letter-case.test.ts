@@ -3,8 +3,8 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FileStore } from 'raftbeat/file';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 vi.mock('node:fs/promises', async (original) => {
   const real = await original<typeof import('node:fs/promises')>();

@@ -2,10 +2,10 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open as openDatabase, type RootDatabase } from 'lmdb';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { StoredState } from '../../../src/core/outputs.js';
-import type { Batch, DataChanges } from '../../../src/core/registry/datum.js';
-import { LmdbStore } from '../../../src/stores/lmdb.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import type { StoredState } from '../../../src/core/outputs.ts';
+import type { Batch, DataChanges } from '../../../src/core/registry/datum.ts';
+import { LmdbStore } from '../../../src/stores/lmdb.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const IP = 'a:1';
 const STATE: StoredState = { term: 7, voteFor: 'b:1', promisedMs: 0.5 };

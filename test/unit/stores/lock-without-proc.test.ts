@@ -2,11 +2,11 @@ import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { Server, Socket } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { FileLock } from '../../../src/stores/lock.js';
-import { newOwner } from '../../../src/stores/lock-owner.js';
-import { isOwnerListening, socketPath } from '../../../src/stores/lock-socket.js';
-import { cleanups } from '../../support/cleanups.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { FileLock } from '../../../src/stores/lock.ts';
+import { newOwner } from '../../../src/stores/lock-owner.ts';
+import { isOwnerListening, socketPath } from '../../../src/stores/lock-socket.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 vi.mock('node:fs/promises', async (original) => {
   const real = await original<typeof import('node:fs/promises')>();

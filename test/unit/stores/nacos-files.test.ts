@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { MemoryStore, RaftNode } from 'raftbeat';
 import { NacosDatumFiles, NacosTransport } from 'raftbeat/nacos';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { PatientClock } from '../../support/patient-clock.js';
-import { freeAddress } from '../../support/ports.js';
-import { BASE, send } from '../../support/transports/nacos.js';
+import { PatientClock } from '../../support/patient-clock.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { BASE, send } from '../../support/transports/nacos.ts';
 
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 const datum = { key: KEY, value: { name: 'G@@a', nested: [1, null, 'ü'] }, timestamp: 3 };

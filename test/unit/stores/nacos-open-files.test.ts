@@ -1,9 +1,9 @@
 import files from 'node:fs/promises';
 import { NacosDatumFiles } from 'raftbeat/nacos';
 import { expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { publishSpies } from '../../support/transports/http-based.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { publishSpies } from '../../support/transports/http-based.ts';
 
 test('NacosDatumFiles loads all datums with only a few files open at a time', async () => {
   const [directory, remove] = await makeDirectory();

@@ -3,8 +3,8 @@ import { MemoryNetwork, RaftNode, type RaftStore, type StoredDatum } from 'raftb
 import { FileStore } from 'raftbeat/file';
 import { LmdbStore } from 'raftbeat/lmdb';
 import { expect, test, vi } from 'vitest';
-import { sweepOr } from '../../support/sweeps.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { sweepOr } from '../../support/sweeps.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const DATUMS = sweepOr(60_000, 10_000);
 

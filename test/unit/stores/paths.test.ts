@@ -3,7 +3,7 @@ import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { LmdbStore } from 'raftbeat/lmdb';
 import { NacosDatumFiles } from 'raftbeat/nacos';
 import { expect, test, vi } from 'vitest';
-import { escapeColons } from '../../../src/stores/paths.js';
+import { escapeColons } from '../../../src/stores/paths.ts';
 
 test.each([
   ['C:\\data\\raft', 'C:\\data\\raft'],

@@ -13,9 +13,9 @@ import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { recoverGroups } from 'raftbeat/host';
 import { LmdbStore } from 'raftbeat/lmdb';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { NacosDatumFiles } from '../../../src/stores/nacos-files.js';
-import { cleanups } from '../../support/cleanups.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { NacosDatumFiles } from '../../../src/stores/nacos-files.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const STATE = { term: 1, voteFor: 'a', promisedMs: 0 };
 const BASE = { revision: { term: 1, seq: 1 }, stampFloor: 1, datums: new Map() };

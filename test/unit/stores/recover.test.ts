@@ -4,7 +4,7 @@ import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { RaftHost, recoverGroups } from 'raftbeat/host';
 import { LmdbStore } from 'raftbeat/lmdb';
 import { afterEach, describe, expect, test } from 'vitest';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const cleanups: (() => Promise<void>)[] = [];
 

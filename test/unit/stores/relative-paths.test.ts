@@ -4,10 +4,10 @@ import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { LmdbStore } from 'raftbeat/lmdb';
 import { NacosDatumFiles } from 'raftbeat/nacos';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { A } from '../../support/constants.js';
-import { thrownBy } from '../../support/core/helpers.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { A } from '../../support/constants.ts';
+import { thrownBy } from '../../support/core/helpers.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 let release: string;
 

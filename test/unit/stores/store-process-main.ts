@@ -1,6 +1,6 @@
-import { FileStore } from '../../../src/stores/file/file.js';
-import { endWithParent } from '../../support/parent.js';
-import { PATIENCE_MS } from '../../support/patience.js';
+import { FileStore } from '../../../src/stores/file/file.ts';
+import { endWithParent } from '../../support/parent.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
 
 /**
  * A command from the parent. This process opens, saves and closes file stores on command, and sends one reply

@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { compiled } from '../../support/compiled.js';
-import type { Answer, Command } from './store-process-main.js';
+import { compiled } from '../../support/compiled.ts';
+import type { Answer, Command } from './store-process-main.ts';
 
 /** A child process that opens stores on command; see `store-process-main.ts`. */
 export class StoreProcess {

@@ -5,10 +5,10 @@ import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { LmdbStore } from 'raftbeat/lmdb';
 import { NacosDatumFiles } from 'raftbeat/nacos';
 import { expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { A } from '../../support/constants.js';
-import { copyFixture, fixturesOf, readFixture } from '../../support/stored-fixtures.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { A } from '../../support/constants.ts';
+import { copyFixture, fixturesOf, readFixture } from '../../support/stored-fixtures.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 const NEXT = { term: 99, voteFor: null, promisedMs: 1 };
 

@@ -5,11 +5,11 @@ import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { RaftHost, recoverGroups } from 'raftbeat/host';
 import { LmdbStore } from 'raftbeat/lmdb';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { A } from '../../support/constants.js';
-import { copyFixture } from '../../support/stored-fixtures.js';
-import { makeDirectory } from '../../support/temp-directory.js';
-import { rejection } from '../../support/transports/http.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { A } from '../../support/constants.ts';
+import { copyFixture } from '../../support/stored-fixtures.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
+import { rejection } from '../../support/transports/http.ts';
 
 type Members = readonly (string | Member)[];
 

@@ -3,9 +3,9 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { syncFile } from '../../../src/stores/file/sync.js';
-import { cleanups } from '../../support/cleanups.js';
-import { makeDirectory } from '../../support/temp-directory.js';
+import { syncFile } from '../../../src/stores/file/sync.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { makeDirectory } from '../../support/temp-directory.ts';
 
 vi.mock('node:fs', async (original) => {
   const real = await original<typeof import('node:fs')>();

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { DEFECTS } from '../../stress/chaos/defects.js';
+import { DEFECTS } from '../../stress/chaos/defects.ts';
 
 // `npm run chaos -- --defects` needs root and runs rarely, so a refactoring could break its patches
 // unnoticed.

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import type { RaftRequest } from '../../../src/core/messages.js';
-import { GroupChecker } from '../../../src/testing/sim/group-checker.js';
-import type { Arrival } from '../../../src/testing/sim/network.js';
-import type { GroupMember, SimState } from '../../../src/testing/sim/state.js';
-import type { TermAndVote } from '../../../src/testing/sim/term-checker.js';
-import type { RaftReply } from '../../../src/wire/replies.js';
+import type { RaftRequest } from '../../../src/core/messages.ts';
+import { GroupChecker } from '../../../src/testing/sim/group-checker.ts';
+import type { Arrival } from '../../../src/testing/sim/network.ts';
+import type { GroupMember, SimState } from '../../../src/testing/sim/state.ts';
+import type { TermAndVote } from '../../../src/testing/sim/term-checker.ts';
+import type { RaftReply } from '../../../src/wire/replies.ts';
 
 const RELAYED = { term: 5, voteFor: null, rejoinId: 1 };
 

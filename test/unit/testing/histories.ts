@@ -1,5 +1,5 @@
 import type { RegistryOperation } from 'raftbeat/testing';
-import { SimRandom } from '../../../src/testing/sim/random.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
 
 /** Options for a random linearizable history. */
 export interface HistoryOptions {

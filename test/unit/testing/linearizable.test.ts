@@ -1,9 +1,9 @@
 import { checkLinearizable, type RegistryOperation } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { seeds, slowTest, sweepOr } from '../../support/sweeps.js';
-import { hasOrder } from './brute-force.js';
-import { corrupted, randomHistory } from './histories.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { seeds, slowTest, sweepOr } from '../../support/sweeps.ts';
+import { hasOrder } from './brute-force.ts';
+import { corrupted, randomHistory } from './histories.ts';
 
 type Times = readonly [call: number, end: number | null];
 

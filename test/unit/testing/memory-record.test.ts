@@ -2,8 +2,8 @@ import { Replica } from 'raftbeat/replicas';
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { World } from '../../support/virtual/time.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { World } from '../../support/virtual/time.ts';
 
 async function start(record: MemoryRecord) {
   const world = new World();

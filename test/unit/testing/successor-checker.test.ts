@@ -1,9 +1,9 @@
 import type { RaftRequest } from 'raftbeat';
 import { expect, test } from 'vitest';
-import type { GroupMember, SimState } from '../../../src/testing/sim/state.js';
-import { SuccessorChecker } from '../../../src/testing/sim/successor-checker.js';
-import type { RaftReply } from '../../../src/wire/replies.js';
-import { A, B, C, L } from '../../support/constants.js';
+import type { GroupMember, SimState } from '../../../src/testing/sim/state.ts';
+import { SuccessorChecker } from '../../../src/testing/sim/successor-checker.ts';
+import type { RaftReply } from '../../../src/wire/replies.ts';
+import { A, B, C, L } from '../../support/constants.ts';
 
 /** A leads, and B has a higher priority than C. Both have acknowledged batch 1. */
 function setUp(balance: boolean) {

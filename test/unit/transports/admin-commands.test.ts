@@ -1,10 +1,10 @@
 import { describe, expect, test, vi } from 'vitest';
-import type { RaftRequest } from '../../../src/core/messages.js';
-import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.js';
-import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
-import { freeAddress } from '../../support/ports.js';
-import { ask, cleanups, client, post, rejection, SECRET, send } from '../../support/transports/http.js';
-import { peer } from '../../support/transports/websocket.js';
+import type { RaftRequest } from '../../../src/core/messages.ts';
+import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.ts';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { ask, cleanups, client, post, rejection, SECRET, send } from '../../support/transports/http.ts';
+import { peer } from '../../support/transports/websocket.ts';
 
 const RESIGN: RaftRequest = { type: 'resign' };
 const PROMOTE: RaftRequest = { type: 'members', action: 'promote', ip: 'c:1' };

@@ -4,8 +4,8 @@ import { createServer as createTlsServer } from 'node:https';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
-import { AUTH_HEADER, HttpAuth, signableRead } from '../../../src/transports/http/auth.js';
-import { freeAddress } from '../../support/ports.js';
+import { AUTH_HEADER, HttpAuth, signableRead } from '../../../src/transports/http/auth.ts';
+import { freeAddress } from '../../support/ports.ts';
 import {
   ask,
   cleanups,
@@ -17,7 +17,7 @@ import {
   send,
   serve,
   state,
-} from '../../support/transports/http.js';
+} from '../../support/transports/http.ts';
 
 const ID = 'billing-0.test:7001';
 const TOKEN = 'a-token-of-some-length';

@@ -3,13 +3,13 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { build } from 'esbuild';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { RaftRequest } from '../../../src/core/messages.js';
-import { BroadcastTransport, type BroadcastTransportChannel } from '../../../src/transports/broadcast.js';
-import type { BusMessage } from '../../../src/transports/bus/bus-message.js';
-import type { RaftReply } from '../../../src/wire/replies.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { slowTest } from '../../support/sweeps.js';
-import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
+import type { RaftRequest } from '../../../src/core/messages.ts';
+import { BroadcastTransport, type BroadcastTransportChannel } from '../../../src/transports/broadcast.ts';
+import type { BusMessage } from '../../../src/transports/bus/bus-message.ts';
+import type { RaftReply } from '../../../src/wire/replies.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.ts';
 
 /** Starts a transport and returns it with a request helper. */
 async function peer(ip: string, channel?: BroadcastTransportChannel, receive = answerPeer) {

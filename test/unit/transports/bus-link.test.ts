@@ -2,12 +2,12 @@ import { checkVoters, RaftError, RaftNode, type RaftWarning, type Transport } fr
 import { RaftHost } from 'raftbeat/host';
 import { PubSubTransport } from 'raftbeat/pubsub';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { type Clock, systemClock } from '../../../src/runtime/clock.js';
-import { BUS_LINK } from '../../../src/runtime/health/bus-link.js';
-import { cleanups } from '../../support/cleanups.js';
-import { advance, BusEndpoint, fakeBusTime, SECRET } from '../../support/transports/bus.js';
-import type { OnMessage } from '../../support/transports/topic.js';
-import { smallNumbers } from '../../support/virtual/node-cluster.js';
+import { type Clock, systemClock } from '../../../src/runtime/clock.ts';
+import { BUS_LINK } from '../../../src/runtime/health/bus-link.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { advance, BusEndpoint, fakeBusTime, SECRET } from '../../support/transports/bus.ts';
+import type { OnMessage } from '../../support/transports/topic.ts';
+import { smallNumbers } from '../../support/virtual/node-cluster.ts';
 
 const subscribers = new Map<string, OnMessage>();
 let random: () => number;

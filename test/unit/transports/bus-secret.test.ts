@@ -2,11 +2,11 @@ import { createHmac } from 'node:crypto';
 import * as fc from 'fast-check';
 import { PubSubTransport, type PubSubTransportOptions } from 'raftbeat/pubsub';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { SeenNumbers } from '../../../src/transports/broker/seen-numbers.js';
-import { sweepOr } from '../../support/sweeps.js';
-import { advance, BusEndpoint, fakeBusTime, SECRET } from '../../support/transports/bus.js';
-import { FAKE_BROKERS } from '../../support/transports/fake-brokers.js';
-import { Topic } from '../../support/transports/topic.js';
+import { SeenNumbers } from '../../../src/transports/broker/seen-numbers.ts';
+import { sweepOr } from '../../support/sweeps.ts';
+import { advance, BusEndpoint, fakeBusTime, SECRET } from '../../support/transports/bus.ts';
+import { FAKE_BROKERS } from '../../support/transports/fake-brokers.ts';
+import { Topic } from '../../support/transports/topic.ts';
 
 type Options = Partial<PubSubTransportOptions>;
 

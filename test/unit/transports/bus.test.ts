@@ -1,9 +1,9 @@
 import { expect, test, vi } from 'vitest';
-import { type BusListener, BusTransport } from '../../../src/transports/bus/bus.js';
-import { fakeTimers } from '../../support/fake-timers.js';
-import { heapBytes } from '../../support/heap.js';
-import { settle } from '../../support/promises.js';
-import { answerPeer, cleanups, PEER } from '../../support/transports/http.js';
+import { type BusListener, BusTransport } from '../../../src/transports/bus/bus.ts';
+import { fakeTimers } from '../../support/fake-timers.ts';
+import { heapBytes } from '../../support/heap.ts';
+import { settle } from '../../support/promises.ts';
+import { answerPeer, cleanups, PEER } from '../../support/transports/http.ts';
 
 /** Long enough for the transport to run its periodic check for silent peers twice. */
 const EVICTION_WAIT_MS = 600;

@@ -5,8 +5,8 @@ import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { NacosTransport } from 'raftbeat/nacos';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { freeAddress } from '../../support/ports.js';
-import { answerPeer, ask, cleanups, listening, member, pem } from '../../support/transports/http.js';
+import { freeAddress } from '../../support/ports.ts';
+import { answerPeer, ask, cleanups, listening, member, pem } from '../../support/transports/http.ts';
 
 const EXPIRY = new Date(new X509Certificate(member().cert).validTo);
 

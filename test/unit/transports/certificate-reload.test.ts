@@ -6,9 +6,9 @@ import { type HttpTlsOptions, HttpTransport } from 'raftbeat/http';
 import { NacosTransport } from 'raftbeat/nacos';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { fakeTimers } from '../../support/fake-timers.js';
-import { freeAddress } from '../../support/ports.js';
-import { answerPeer, ask, cleanups, listening, member, pem, send } from '../../support/transports/http.js';
+import { fakeTimers } from '../../support/fake-timers.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { answerPeer, ask, cleanups, listening, member, pem, send } from '../../support/transports/http.ts';
 
 const NEXT = { key: pem('stranger.key'), cert: pem('stranger.crt') };
 const [FIRST_NAME, NEXT_NAME] = ['raftbeat test server', 'raftbeat test stranger'];

@@ -1,7 +1,7 @@
 /** A child process that runs a node and reports the leader. */
 import { RaftNode } from 'raftbeat';
 import { ClusterTransport } from 'raftbeat/cluster';
-import { endWithParent } from '../../support/parent.js';
+import { endWithParent } from '../../support/parent.ts';
 
 const [ip = '', members = ''] = process.argv.slice(2);
 const raft = new RaftNode({

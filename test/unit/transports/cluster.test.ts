@@ -2,14 +2,14 @@ import { fork } from 'node:child_process';
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import type { RaftRequest } from '../../../src/core/messages.js';
-import type { Receive } from '../../../src/runtime/transport.js';
-import type { BusMessage } from '../../../src/transports/bus/bus-message.js';
-import { ClusterHub, ClusterTransport, type IpcPort } from '../../../src/transports/cluster.js';
-import { compiled } from '../../support/compiled.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { slowTest } from '../../support/sweeps.js';
-import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
+import type { RaftRequest } from '../../../src/core/messages.ts';
+import type { Receive } from '../../../src/runtime/transport.ts';
+import type { BusMessage } from '../../../src/transports/bus/bus-message.ts';
+import { ClusterHub, ClusterTransport, type IpcPort } from '../../../src/transports/cluster.ts';
+import { compiled } from '../../support/compiled.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.ts';
 
 /** A fake IPC channel that records sent messages. */
 class Port extends EventEmitter implements IpcPort {

@@ -4,8 +4,8 @@ import * as https from 'node:https';
 import { syncBuiltinESMExports } from 'node:module';
 import { connect, createServer, type Socket } from 'node:net';
 import { describe, expect, test, vi } from 'vitest';
-import type { Transport } from '../../../src/runtime/transport.js';
-import { PATIENCE_MS } from '../../support/patience.js';
+import type { Transport } from '../../../src/runtime/transport.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
 import {
   answerPeer,
   ask,
@@ -18,8 +18,8 @@ import {
   rejection,
   SNAPSHOT,
   serve,
-} from '../../support/transports/http.js';
-import { peer } from '../../support/transports/websocket.js';
+} from '../../support/transports/http.ts';
+import { peer } from '../../support/transports/websocket.ts';
 
 /** Delays DNS lookups until the test releases them. */
 function slowLookups() {

@@ -1,16 +1,16 @@
 import { describe, expect, test, vi } from 'vitest';
-import type { RaftRequest } from '../../../src/core/messages.js';
-import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../../../src/runtime/transport.js';
-import { EXCHANGES } from '../../../src/testing/sample-messages.js';
-import { type TransportHarness, transportContract } from '../../../src/testing/transport-contract.js';
-import { BroadcastTransport } from '../../../src/transports/broadcast.js';
-import { ClusterTransport } from '../../../src/transports/cluster.js';
-import { HttpTransport } from '../../../src/transports/http/http.js';
-import { MemoryNetwork, type MemoryTransport } from '../../../src/transports/memory.js';
-import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
-import { testContract } from '../../support/contract-tests.js';
-import { sweepOr } from '../../support/sweeps.js';
-import { channels, hub, overMedium, overTcp } from '../../support/transports/harnesses.js';
+import type { RaftRequest } from '../../../src/core/messages.ts';
+import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../../../src/runtime/transport.ts';
+import { EXCHANGES } from '../../../src/testing/sample-messages.ts';
+import { type TransportHarness, transportContract } from '../../../src/testing/transport-contract.ts';
+import { BroadcastTransport } from '../../../src/transports/broadcast.ts';
+import { ClusterTransport } from '../../../src/transports/cluster.ts';
+import { HttpTransport } from '../../../src/transports/http/http.ts';
+import { MemoryNetwork, type MemoryTransport } from '../../../src/transports/memory.ts';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.ts';
+import { testContract } from '../../support/contract-tests.ts';
+import { sweepOr } from '../../support/sweeps.ts';
+import { channels, hub, overMedium, overTcp } from '../../support/transports/harnesses.ts';
 
 type Make = (network: MemoryNetwork, made: readonly Transport[]) => Transport;
 

@@ -1,8 +1,8 @@
 import http from 'node:http';
 import { Server } from 'node:net';
 import { describe, expect, test, vi } from 'vitest';
-import { listening, member, SECRET, send } from '../../support/transports/http.js';
-import { HTTP_BASED, starter } from '../../support/transports/http-based.js';
+import { listening, member, SECRET, send } from '../../support/transports/http.ts';
+import { HTTP_BASED, starter } from '../../support/transports/http-based.ts';
 
 describe.each(HTTP_BASED)('The NO_AUTHENTICATION warning of %s', (_, Transport) => {
   const start = starter(Transport);

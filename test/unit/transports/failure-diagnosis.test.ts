@@ -1,9 +1,9 @@
 import dns from 'node:dns';
 import http from 'node:http';
 import { describe, expect, test, vi } from 'vitest';
-import { freeAddress } from '../../support/ports.js';
-import { ask, impostor, listening, rejection, SECRET } from '../../support/transports/http.js';
-import { HTTP_BASED, publishSpies, starter } from '../../support/transports/http-based.js';
+import { freeAddress } from '../../support/ports.ts';
+import { ask, impostor, listening, rejection, SECRET } from '../../support/transports/http.ts';
+import { HTTP_BASED, publishSpies, starter } from '../../support/transports/http-based.ts';
 
 describe.each(HTTP_BASED)('When a request fails, %s', (_, Transport) => {
   const start = starter(Transport);

@@ -1,7 +1,7 @@
 import { networkInterfaces } from 'node:os';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
-import { freeAddress } from '../../support/ports.js';
+import { freeAddress } from '../../support/ports.ts';
 import {
   answerPeer,
   ask,
@@ -12,7 +12,7 @@ import {
   SECRET,
   SNAPSHOT,
   serve,
-} from '../../support/transports/http.js';
+} from '../../support/transports/http.ts';
 
 /** Starts a client with `at` as its address option. */
 async function caller(at: (ip: string) => string, options = {}): Promise<HttpTransport> {

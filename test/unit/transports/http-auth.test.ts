@@ -1,7 +1,7 @@
 import { createHmac } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { describe, expect, test, vi } from 'vitest';
-import { HttpAuth, signableRead } from '../../../src/transports/http/auth.js';
+import { HttpAuth, signableRead } from '../../../src/transports/http/auth.ts';
 import {
   type Answer,
   answerPeer,
@@ -16,7 +16,7 @@ import {
   send,
   serve,
   TYPE,
-} from '../../support/transports/http.js';
+} from '../../support/transports/http.ts';
 
 const BODY = JSON.stringify(PEER);
 const NEW_SECRET = 'the secret that replaces it';

@@ -1,8 +1,8 @@
 import { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import { expect, test } from 'vitest';
-import { BodyReader } from '../../../src/transports/http/bodies.js';
-import { rejection } from '../../support/transports/http.js';
+import { BodyReader } from '../../../src/transports/http/bodies.ts';
+import { rejection } from '../../support/transports/http.ts';
 
 const LIMIT = 10_000;
 

@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
 import { describe, expect, test, vi } from 'vitest';
-import { ConnectionTracker } from '../../../src/transports/http/connections.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { dial, listening, received } from '../../support/transports/http.js';
+import { ConnectionTracker } from '../../../src/transports/http/connections.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { dial, listening, received } from '../../support/transports/http.ts';
 
 const ASK = 'GET / HTTP/1.1\r\nhost: x\r\n\r\n';
 

@@ -3,9 +3,9 @@ import { createServer, type Server } from 'node:http';
 import { type Clock, RaftNode, type RaftRequest } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { describe, expect, test } from 'vitest';
-import type { Receive } from '../../../src/runtime/transport.js';
-import { PatientClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
+import type { Receive } from '../../../src/runtime/transport.ts';
+import { PatientClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
 import {
   ask,
   cleanups,
@@ -15,7 +15,7 @@ import {
   rejection,
   SNAPSHOT,
   serve,
-} from '../../support/transports/http.js';
+} from '../../support/transports/http.ts';
 
 const HOLD: RaftRequest = { type: 'hold', ip: 'client', wait: true };
 

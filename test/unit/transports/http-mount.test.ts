@@ -4,10 +4,10 @@ import * as https from 'node:https';
 import express from 'express';
 import fastify from 'fastify';
 import { describe, expect, test, vi } from 'vitest';
-import type { Receive } from '../../../src/runtime/transport.js';
-import { HttpTransport } from '../../../src/transports/http/http.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { slowTest } from '../../support/sweeps.js';
+import type { Receive } from '../../../src/runtime/transport.ts';
+import { HttpTransport } from '../../../src/transports/http/http.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { slowTest } from '../../support/sweeps.ts';
 import {
   answerPeer,
   ask,
@@ -27,7 +27,7 @@ import {
   send,
   serve,
   TYPE,
-} from '../../support/transports/http.js';
+} from '../../support/transports/http.ts';
 
 /** An application listener that responds with `name`. */
 function app(name: string): http.RequestListener {

@@ -1,6 +1,6 @@
 import * as http from 'node:http';
 import { describe, expect, test } from 'vitest';
-import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.js';
+import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.ts';
 
 describe('The BAD_OPTION error of HttpTransport', () => {
   const server = http.createServer();

@@ -2,13 +2,13 @@ import { once } from 'node:events';
 import * as http from 'node:http';
 import express from 'express';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import type { Receive } from '../../../src/runtime/transport.js';
-import type { HttpTransportOptions } from '../../../src/transports/http/http.js';
-import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
-import type { RaftMetrics } from '../../../src/wire/metrics-reply.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { freeAddress } from '../../support/ports.js';
-import { slowTest } from '../../support/sweeps.js';
+import type { Receive } from '../../../src/runtime/transport.ts';
+import type { HttpTransportOptions } from '../../../src/transports/http/http.ts';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.ts';
+import type { RaftMetrics } from '../../../src/wire/metrics-reply.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { slowTest } from '../../support/sweeps.ts';
 import {
   answerPeer,
   cleanups,
@@ -21,8 +21,8 @@ import {
   SECRET,
   send,
   serve,
-} from '../../support/transports/http.js';
-import { LEADER } from '../../support/virtual/watched.js';
+} from '../../support/transports/http.ts';
+import { LEADER } from '../../support/virtual/watched.ts';
 
 const TOKEN = 'a token of some length';
 

@@ -2,10 +2,10 @@ import { EventEmitter, once } from 'node:events';
 import * as http from 'node:http';
 import { createServer as createTcpServer } from 'node:net';
 import { describe, expect, test, vi } from 'vitest';
-import { BaseHttpTransport } from '../../../src/transports/http/base-transport.js';
-import { HttpTransport } from '../../../src/transports/http/http.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { freeAddress } from '../../support/ports.js';
+import { BaseHttpTransport } from '../../../src/transports/http/base-transport.ts';
+import { HttpTransport } from '../../../src/transports/http/http.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { freeAddress } from '../../support/ports.ts';
 import {
   answerPeer,
   ask,
@@ -22,7 +22,7 @@ import {
   SNAPSHOT,
   send,
   serve,
-} from '../../support/transports/http.js';
+} from '../../support/transports/http.ts';
 
 function canListenOn(ip: string): Promise<boolean> {
   const [host, port] = ip.split(':');

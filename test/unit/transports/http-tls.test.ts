@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
-import type { HttpTransportOptions } from '../../../src/transports/http/http.js';
+import type { HttpTransportOptions } from '../../../src/transports/http/http.ts';
 import {
   answerPeer,
   ask,
@@ -13,7 +13,7 @@ import {
   SNAPSHOT,
   send,
   serve,
-} from '../../support/transports/http.js';
+} from '../../support/transports/http.ts';
 
 describe('With TLS', () => {
   const mutual: HttpTransportOptions = { tls: { ...member(), requestCert: true } };

@@ -3,13 +3,13 @@ import * as http from 'node:http';
 import * as https from 'node:https';
 import { createServer as createTcpServer } from 'node:net';
 import { describe, expect, test, vi } from 'vitest';
-import type { RaftRequest } from '../../../src/core/messages.js';
-import type { Receive } from '../../../src/runtime/transport.js';
-import { CLIENT_IDLE_MS } from '../../../src/transports/http/client.js';
-import { HttpTransport } from '../../../src/transports/http/http.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { freeAddress } from '../../support/ports.js';
-import { slowTest } from '../../support/sweeps.js';
+import type { RaftRequest } from '../../../src/core/messages.ts';
+import type { Receive } from '../../../src/runtime/transport.ts';
+import { CLIENT_IDLE_MS } from '../../../src/transports/http/client.ts';
+import { HttpTransport } from '../../../src/transports/http/http.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { slowTest } from '../../support/sweeps.ts';
 import {
   answerPeer,
   ask,
@@ -28,7 +28,7 @@ import {
   serve,
   state,
   TYPE,
-} from '../../support/transports/http.js';
+} from '../../support/transports/http.ts';
 
 const HOLD: RaftRequest = { type: 'hold', ip: 'client', wait: true };
 

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import type { Receive } from '../../../src/runtime/transport.js';
-import { type BusListener, BusTransport } from '../../../src/transports/bus/bus.js';
-import type { BusMessage } from '../../../src/transports/bus/bus-message.js';
-import { fakeTimers } from '../../support/fake-timers.js';
-import { settle } from '../../support/promises.js';
-import { answerPeer, cleanups, PEER, SNAPSHOT } from '../../support/transports/http.js';
+import type { Receive } from '../../../src/runtime/transport.ts';
+import { type BusListener, BusTransport } from '../../../src/transports/bus/bus.ts';
+import type { BusMessage } from '../../../src/transports/bus/bus-message.ts';
+import { fakeTimers } from '../../support/fake-timers.ts';
+import { settle } from '../../support/promises.ts';
+import { answerPeer, cleanups, PEER, SNAPSHOT } from '../../support/transports/http.ts';
 
 type Frame = BusMessage['frame'];
 

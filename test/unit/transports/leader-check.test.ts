@@ -1,8 +1,8 @@
 import { RaftNode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { freeAddresses } from '../../support/ports.js';
-import { cleanups, SECRET, send } from '../../support/transports/http.js';
-import { HTTP_BASED } from '../../support/transports/http-based.js';
+import { freeAddresses } from '../../support/ports.ts';
+import { cleanups, SECRET, send } from '../../support/transports/http.ts';
+import { HTTP_BASED } from '../../support/transports/http-based.ts';
 
 describe.each(HTTP_BASED)('%s', (_, Transport) => {
   test.each([

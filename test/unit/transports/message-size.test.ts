@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { A, B, C, L } from '../../support/constants.js';
-import { HostCluster, leads } from '../../support/virtual/host-cluster.js';
-import { type Network, TestTransport } from '../../support/virtual/network.js';
-import { registryCluster } from '../../support/virtual/node-cluster.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { A, B, C, L } from '../../support/constants.ts';
+import { HostCluster, leads } from '../../support/virtual/host-cluster.ts';
+import { type Network, TestTransport } from '../../support/virtual/network.ts';
+import { registryCluster } from '../../support/virtual/node-cluster.ts';
 
 const LIMIT_BYTES = 8_000;
 

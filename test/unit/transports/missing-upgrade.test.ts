@@ -1,7 +1,7 @@
 import { createServer, request } from 'node:http';
 import express from 'express';
 import { expect, test } from 'vitest';
-import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.ts';
 import {
   answerPeer,
   cleanups,
@@ -10,8 +10,8 @@ import {
   SECRET,
   SNAPSHOT,
   serve,
-} from '../../support/transports/http.js';
-import { peer } from '../../support/transports/websocket.js';
+} from '../../support/transports/http.ts';
+import { peer } from '../../support/transports/websocket.ts';
 
 const namesUpgrade = {
   code: 'BAD_REPLY',

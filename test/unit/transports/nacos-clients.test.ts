@@ -4,9 +4,9 @@ import express from 'express';
 import type { RaftWarning } from 'raftbeat';
 import { NacosTransport } from 'raftbeat/nacos';
 import { describe, expect, test } from 'vitest';
-import { freeAddress } from '../../support/ports.js';
-import { answerPeer, cleanups, listening } from '../../support/transports/http.js';
-import { send } from '../../support/transports/nacos.js';
+import { freeAddress } from '../../support/ports.ts';
+import { answerPeer, cleanups, listening } from '../../support/transports/http.ts';
+import { send } from '../../support/transports/nacos.ts';
 
 const REGISTER = '/nacos/v1/ns/instance?serviceName=billing&ip=127.0.0.1&port=80';
 

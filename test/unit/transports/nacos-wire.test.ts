@@ -1,12 +1,12 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { RaftError, RaftReply, RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { HttpOutgoing } from '../../../src/transports/http/client.js';
-import { readReply, writeRefusal, writeReply } from '../../../src/transports/nacos/replies.js';
-import { methodsOf, readRequest, writeRequest } from '../../../src/transports/nacos/requests.js';
-import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../../../src/wire/decode.js';
-import { decodeDoneReply, decodeNacosDatumsReply } from '../../../src/wire/nacos.js';
-import { isAtHand, needsRecordings, recordingsOf } from '../../support/fixtures/recordings.js';
+import type { HttpOutgoing } from '../../../src/transports/http/client.ts';
+import { readReply, writeRefusal, writeReply } from '../../../src/transports/nacos/replies.ts';
+import { methodsOf, readRequest, writeRequest } from '../../../src/transports/nacos/requests.ts';
+import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../../../src/wire/decode.ts';
+import { decodeDoneReply, decodeNacosDatumsReply } from '../../../src/wire/nacos.ts';
+import { isAtHand, needsRecordings, recordingsOf } from '../../support/fixtures/recordings.ts';
 import {
   BASE,
   endOf,
@@ -16,7 +16,7 @@ import {
   requestOf,
   SAMPLE,
   urlDecode,
-} from '../../support/transports/nacos.js';
+} from '../../support/transports/nacos.ts';
 
 /** Requests with missing parts, or with a body that is not gzip. */
 const UNREADABLE = ['get-datum-err400-0', 'post-vote-err400-0', 'post-beat-err500-0'];

@@ -1,8 +1,8 @@
 import { PassThrough } from 'node:stream';
 import { NatsTransport, type NatsTransportConnection } from 'raftbeat/nats';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { heapBytes } from '../../support/heap.js';
-import { advance, BusEndpoint, fakeBusTime } from '../../support/transports/bus.js';
+import { heapBytes } from '../../support/heap.ts';
+import { advance, BusEndpoint, fakeBusTime } from '../../support/transports/bus.ts';
 
 beforeEach(fakeBusTime);
 

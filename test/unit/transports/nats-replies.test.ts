@@ -1,6 +1,6 @@
 import { NatsTransport, type NatsTransportConnection } from 'raftbeat/nats';
 import { beforeEach, expect, test } from 'vitest';
-import { BusEndpoint, fakeBusTime, SECRET } from '../../support/transports/bus.js';
+import { BusEndpoint, fakeBusTime, SECRET } from '../../support/transports/bus.ts';
 
 const subscriptions = new Map<string, Parameters<NatsTransportConnection['subscribe']>[1]>();
 /** What the server or a third client sends to every reply subject, ahead of the peer's reply. */

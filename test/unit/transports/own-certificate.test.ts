@@ -2,9 +2,9 @@ import { RaftError } from 'raftbeat';
 import { type HttpTlsOptions, HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { OwnCertificate } from '../../../src/transports/http/own-certificate.js';
-import { freeAddresses } from '../../support/ports.js';
-import { answerPeer, member, pem } from '../../support/transports/http.js';
+import { OwnCertificate } from '../../../src/transports/http/own-certificate.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { answerPeer, member, pem } from '../../support/transports/http.ts';
 
 const SERVER_ONLY = { key: pem('stranger.key'), cert: pem('server-only.crt') };
 

@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest';
-import { BroadcastTransport } from '../../../src/transports/broadcast.js';
-import { fakeTimers } from '../../support/fake-timers.js';
-import { forbidUnhandledRejections, settle } from '../../support/promises.js';
-import { answerPeer, PEER, rejection } from '../../support/transports/http.js';
+import { BroadcastTransport } from '../../../src/transports/broadcast.ts';
+import { fakeTimers } from '../../support/fake-timers.ts';
+import { forbidUnhandledRejections, settle } from '../../support/promises.ts';
+import { answerPeer, PEER, rejection } from '../../support/transports/http.ts';
 
 forbidUnhandledRejections();
 

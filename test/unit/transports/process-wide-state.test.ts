@@ -3,9 +3,9 @@ import dns from 'node:dns';
 import { createServer } from 'node:http';
 import { syncBuiltinESMExports } from 'node:module';
 import { expect, test, vi } from 'vitest';
-import { addressesOf } from '../../../src/transports/shared/dns.js';
-import { gate, settle } from '../../support/promises.js';
-import { ask, cleanups, client, listening, SNAPSHOT, serve } from '../../support/transports/http.js';
+import { addressesOf } from '../../../src/transports/shared/dns.ts';
+import { gate, settle } from '../../support/promises.ts';
+import { ask, cleanups, client, listening, SNAPSHOT, serve } from '../../support/transports/http.ts';
 
 test('lookups of two names are independent, and no result outlives its lookup', async () => {
   const slow = gate();

@@ -1,9 +1,9 @@
 import { transportContract } from 'raftbeat/testing';
 import { describe } from 'vitest';
-import { testContract } from '../../support/contract-tests.js';
-import { sweep } from '../../support/sweeps.js';
-import { SECRET } from '../../support/transports/bus.js';
-import { type Deliver, Topic } from '../../support/transports/topic.js';
+import { testContract } from '../../support/contract-tests.ts';
+import { sweep } from '../../support/sweeps.ts';
+import { SECRET } from '../../support/transports/bus.ts';
+import { type Deliver, Topic } from '../../support/transports/topic.ts';
 
 const encode = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);
 

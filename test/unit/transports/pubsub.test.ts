@@ -2,10 +2,10 @@ import * as fc from 'fast-check';
 import type { RaftWarning, Receive, Transport } from 'raftbeat';
 import type { PubSubTransportOptions } from 'raftbeat/pubsub';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { cleanups } from '../../support/cleanups.js';
-import { fakeTimers } from '../../support/fake-timers.js';
-import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.js';
-import { type OnMessage, Topic } from '../../support/transports/topic.js';
+import { cleanups } from '../../support/cleanups.ts';
+import { fakeTimers } from '../../support/fake-timers.ts';
+import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.ts';
+import { type OnMessage, Topic } from '../../support/transports/topic.ts';
 
 forbidUnhandledRejections();
 

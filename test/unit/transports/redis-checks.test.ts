@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { RedisLink } from '../../../src/transports/redis/link.js';
-import { advance, fakeBusTime } from '../../support/transports/bus.js';
+import { RedisLink } from '../../../src/transports/redis/link.ts';
+import { advance, fakeBusTime } from '../../support/transports/bus.ts';
 
 beforeEach(fakeBusTime);
 

@@ -1,8 +1,8 @@
 import { EventEmitter } from 'node:events';
 import { RedisTransport } from 'raftbeat/redis';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { gate } from '../../support/promises.js';
-import { advance, BusEndpoint, fakeBusTime } from '../../support/transports/bus.js';
+import { gate } from '../../support/promises.ts';
+import { advance, BusEndpoint, fakeBusTime } from '../../support/transports/bus.ts';
 
 beforeEach(fakeBusTime);
 

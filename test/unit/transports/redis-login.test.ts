@@ -1,8 +1,8 @@
 import { EventEmitter } from 'node:events';
 import { inspect } from 'node:util';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { RedisTransport } from '../../../src/transports/redis/redis.js';
-import { fakeBusTime } from '../../support/transports/bus.js';
+import { RedisTransport } from '../../../src/transports/redis/redis.ts';
+import { fakeBusTime } from '../../support/transports/bus.ts';
 
 beforeEach(fakeBusTime);
 

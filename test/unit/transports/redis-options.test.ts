@@ -1,6 +1,6 @@
 import { RedisTransport } from 'raftbeat/redis';
 import { expect, test, vi } from 'vitest';
-import { answerPeer, rejection } from '../../support/transports/http.js';
+import { answerPeer, rejection } from '../../support/transports/http.ts';
 
 test.each(['client', 'subscriber'])(
   'RedisTransport rejects a node-redis client in the `%s` option, with an error that recommends ioredis or PubSubTransport',

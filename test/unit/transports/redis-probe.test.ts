@@ -1,9 +1,9 @@
 import { EventEmitter } from 'node:events';
 import { RedisTransport } from 'raftbeat/redis';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { fakeTimers } from '../../support/fake-timers.js';
-import { gate } from '../../support/promises.js';
-import { answerPeer, rejection } from '../../support/transports/http.js';
+import { fakeTimers } from '../../support/fake-timers.ts';
+import { gate } from '../../support/promises.ts';
+import { answerPeer, rejection } from '../../support/transports/http.ts';
 
 beforeEach(() => fakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'] }));
 

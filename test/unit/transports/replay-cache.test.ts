@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { HttpAuth } from '../../../src/transports/http/auth.js';
-import { SECRET } from '../../support/transports/http.js';
+import { HttpAuth } from '../../../src/transports/http/auth.ts';
+import { SECRET } from '../../support/transports/http.ts';
 
 const WINDOW_MS = 1_000;
 /** The wall-clock time from which the tests count. */

@@ -2,13 +2,13 @@
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test, vi } from 'vitest';
-import { readAddress } from '../../../src/cli/address.js';
-import { sendAdminCommand } from '../../../src/cli/client.js';
-import { askNode } from '../../../src/cli/schedules/node-client.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { freeAddress } from '../../support/ports.js';
-import { cleanups, rejection, SECRET, serve, state } from '../../support/transports/http.js';
-import { replayingPair, replayingProxy, restartLater } from '../../support/transports/replaying-proxy.js';
+import { readAddress } from '../../../src/cli/address.ts';
+import { sendAdminCommand } from '../../../src/cli/client.ts';
+import { askNode } from '../../../src/cli/schedules/node-client.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { cleanups, rejection, SECRET, serve, state } from '../../support/transports/http.ts';
+import { replayingPair, replayingProxy, restartLater } from '../../support/transports/replaying-proxy.ts';
 
 test('a write whose copy is rejected as a replay has an unknown outcome', async () => {
   const { clock, leader, follower } = await replayingPair();

@@ -2,9 +2,9 @@ import { type PeerSnapshot, RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { expect, test } from 'vitest';
-import { PatientClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
-import { cleanups, rejection } from '../../support/transports/http.js';
+import { PatientClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { cleanups, rejection } from '../../support/transports/http.ts';
 
 /** Returns a string of `count` characters, each of which takes three bytes in UTF-8. */
 const characters = (count: number): string => '\u6c49'.repeat(count);

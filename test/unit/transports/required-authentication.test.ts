@@ -8,8 +8,8 @@ import { NacosTransport } from 'raftbeat/nacos';
 import { inMemory, Replica } from 'raftbeat/replicas';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { freeAddress } from '../../support/ports.js';
-import { FAKE_BROKERS } from '../../support/transports/fake-brokers.js';
+import { freeAddress } from '../../support/ports.ts';
+import { FAKE_BROKERS } from '../../support/transports/fake-brokers.ts';
 import {
   answerPeer,
   ask,
@@ -19,8 +19,8 @@ import {
   SECRET,
   SNAPSHOT,
   serve,
-} from '../../support/transports/http.js';
-import { Topic } from '../../support/transports/topic.js';
+} from '../../support/transports/http.ts';
+import { Topic } from '../../support/transports/topic.ts';
 
 afterEach(() => vi.unstubAllEnvs());
 

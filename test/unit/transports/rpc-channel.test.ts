@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { type Frame, RpcChannel } from '../../../src/transports/shared/rpc-channel.js';
-import { answerPeer, PEER, rejection } from '../../support/transports/http.js';
+import { type Frame, RpcChannel } from '../../../src/transports/shared/rpc-channel.ts';
+import { answerPeer, PEER, rejection } from '../../support/transports/http.ts';
 
 function conversation() {
   const sent: Frame[] = [];

@@ -5,11 +5,11 @@ import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
-import type { Receive } from '../../../src/runtime/transport.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { freeAddress } from '../../support/ports.js';
-import { slowTest } from '../../support/sweeps.js';
-import { ask, cleanups, client, post, SECRET, send } from '../../support/transports/http.js';
+import type { Receive } from '../../../src/runtime/transport.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { ask, cleanups, client, post, SECRET, send } from '../../support/transports/http.ts';
 
 const TOKEN = 'a token of some length';
 const ERROR = 'password hunter2 was rejected';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { ask, rejection, SECRET, SNAPSHOT } from '../../support/transports/http.js';
-import { HTTP_BASED, starter } from '../../support/transports/http-based.js';
+import { ask, rejection, SECRET, SNAPSHOT } from '../../support/transports/http.ts';
+import { HTTP_BASED, starter } from '../../support/transports/http-based.ts';
 
 describe.each(HTTP_BASED)('With a list of secrets, %s', (_, Transport) => {
   const start = starter(Transport);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Silences } from '../../../src/transports/broker/silences.js';
+import { Silences } from '../../../src/transports/broker/silences.ts';
 
 const REQUEST = { from: 'a', process: '1', to: ['b'], frame: { q: 1 } };
 

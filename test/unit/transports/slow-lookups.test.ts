@@ -1,8 +1,8 @@
 // While the service's own lookups occupy libuv, a peer's name is resolved by a direct query.
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { addressesOf } from '../../../src/transports/shared/dns.js';
-import { cleanups } from '../../support/cleanups.js';
-import { gate, outcome, settle } from '../../support/promises.js';
+import { addressesOf } from '../../../src/transports/shared/dns.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { gate, outcome, settle } from '../../support/promises.ts';
 
 const machine = vi.hoisted(() => ({
   files: {} as Record<string, string>,

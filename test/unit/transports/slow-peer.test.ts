@@ -3,8 +3,8 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { Socket } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { type BusListener, BusTransport } from '../../../src/transports/bus/bus.js';
-import type { BusMessage } from '../../../src/transports/bus/bus-message.js';
+import { type BusListener, BusTransport } from '../../../src/transports/bus/bus.ts';
+import type { BusMessage } from '../../../src/transports/bus/bus-message.ts';
 import {
   MAX_OVERDUE,
   OVERDUE_MS,
@@ -12,8 +12,8 @@ import {
   PROBE_MS,
   RequestLimiter,
   THROTTLE_AT,
-} from '../../../src/transports/http/request-limiter.js';
-import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
+} from '../../../src/transports/http/request-limiter.ts';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.ts';
 import {
   answerPeer,
   ask,
@@ -24,8 +24,8 @@ import {
   rejection,
   SNAPSHOT,
   TYPE,
-} from '../../support/transports/http.js';
-import { peer } from '../../support/transports/websocket.js';
+} from '../../support/transports/http.ts';
+import { peer } from '../../support/transports/websocket.ts';
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'] });

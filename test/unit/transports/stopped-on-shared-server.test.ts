@@ -4,9 +4,9 @@ import { HttpTransport } from 'raftbeat/http';
 import { NacosTransport } from 'raftbeat/nacos';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
-import { fakeTimers } from '../../support/fake-timers.js';
-import { heapBytes } from '../../support/heap.js';
-import { answerPeer, cleanups, dial, listening, send, serve } from '../../support/transports/http.js';
+import { fakeTimers } from '../../support/fake-timers.ts';
+import { heapBytes } from '../../support/heap.ts';
+import { answerPeer, cleanups, dial, listening, send, serve } from '../../support/transports/http.ts';
 
 const app: RequestListener = (_req, res) => void res.end('theirs');
 

@@ -1,8 +1,8 @@
 import http from 'node:http';
 import tls from 'node:tls';
 import { describe, expect, test, vi } from 'vitest';
-import { ask, member, SNAPSHOT } from '../../support/transports/http.js';
-import { HTTP_BASED, publishSpies, starter } from '../../support/transports/http-based.js';
+import { ask, member, SNAPSHOT } from '../../support/transports/http.ts';
+import { HTTP_BASED, publishSpies, starter } from '../../support/transports/http-based.ts';
 
 describe.each(HTTP_BASED)('%s with TLS', (_, Transport) => {
   const start = starter(Transport);

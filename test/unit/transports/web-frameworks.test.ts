@@ -10,10 +10,10 @@ import { type Dashboard, dashboard } from 'raftbeat/dashboard';
 import { HttpTransport } from 'raftbeat/http';
 import { schedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
-import { cleanups } from '../../support/cleanups.js';
-import { freeAddress } from '../../support/ports.js';
-import { answerPeer, ask, client, rejection, SNAPSHOT } from '../../support/transports/http.js';
+import { readDocument } from '../../docs/documents.ts';
+import { cleanups } from '../../support/cleanups.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { answerPeer, ask, client, rejection, SNAPSHOT } from '../../support/transports/http.ts';
 
 async function listen(target: Server | RequestListener): Promise<string> {
   const server = typeof target === 'function' ? createServer(target) : target;

@@ -1,10 +1,10 @@
 import { createHmac } from 'node:crypto';
 import * as http from 'node:http';
 import { describe, expect, test, vi } from 'vitest';
-import { HttpAuth } from '../../../src/transports/http/auth.js';
-import { MessageSigner } from '../../../src/transports/websocket/message-signer.js';
-import { answerPeer, listening, PEER, rejection, SECRET, SNAPSHOT } from '../../support/transports/http.js';
-import { dialed, introduction, peer, peerViaProxy } from '../../support/transports/websocket.js';
+import { HttpAuth } from '../../../src/transports/http/auth.ts';
+import { MessageSigner } from '../../../src/transports/websocket/message-signer.ts';
+import { answerPeer, listening, PEER, rejection, SECRET, SNAPSHOT } from '../../support/transports/http.ts';
+import { dialed, introduction, peer, peerViaProxy } from '../../support/transports/websocket.ts';
 
 const KEY = Buffer.alloc(32, 7);
 

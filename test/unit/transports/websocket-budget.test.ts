@@ -2,10 +2,10 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { expect, test, vi } from 'vitest';
-import { MessageBudget } from '../../../src/transports/websocket/message-budget.js';
-import { slowTest } from '../../support/sweeps.js';
-import { cleanups, PEER, SNAPSHOT } from '../../support/transports/http.js';
-import { dialed, introduction, peer } from '../../support/transports/websocket.js';
+import { MessageBudget } from '../../../src/transports/websocket/message-budget.ts';
+import { slowTest } from '../../support/sweeps.ts';
+import { cleanups, PEER, SNAPSHOT } from '../../support/transports/http.ts';
+import { dialed, introduction, peer } from '../../support/transports/websocket.ts';
 
 const MIB = 1_048_576;
 const OPTIONS = { bodyLimitBytes: 70_000, pingMs: 600_000 };

@@ -1,9 +1,9 @@
 import { RaftNode } from 'raftbeat';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { expect, test } from 'vitest';
-import { PatientClock } from '../../support/patient-clock.js';
-import { freeAddresses } from '../../support/ports.js';
-import { cleanups } from '../../support/transports/http.js';
+import { PatientClock } from '../../support/patient-clock.ts';
+import { freeAddresses } from '../../support/ports.ts';
+import { cleanups } from '../../support/transports/http.ts';
 
 test('a WebSocket cluster elects a leader, replicates, transfers leadership and fails over', async () => {
   const clock = new PatientClock();

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import * as http from 'node:http';
 import { describe, expect, test } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
-import { cleanups, listening, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
-import { dialed, introduction, next, peer } from '../../support/transports/websocket.js';
+import { cleanups, listening, PEER, rejection, SNAPSHOT } from '../../support/transports/http.ts';
+import { dialed, introduction, next, peer } from '../../support/transports/websocket.ts';
 
 /**
  * A node id that sorts before any address. When two nodes dial each other, they keep the connection that was

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import type { Link } from '../../../src/transports/websocket/link.js';
-import { Links } from '../../../src/transports/websocket/links.js';
+import type { Link } from '../../../src/transports/websocket/link.ts';
+import { Links } from '../../../src/transports/websocket/links.ts';
 
 test('the WebSocket connection pool (`Links`) allows at most 2,000 connections at a time', () => {
   const links = new Links('a', () => Promise.reject(), 60_000);

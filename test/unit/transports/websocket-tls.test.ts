@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { member, rejection, SNAPSHOT } from '../../support/transports/http.js';
-import { peer } from '../../support/transports/websocket.js';
+import { member, rejection, SNAPSHOT } from '../../support/transports/http.ts';
+import { peer } from '../../support/transports/websocket.ts';
 
 describe('With WebSockets over TLS', () => {
   test('a server with `requestCert` accepts only nodes that have a trusted certificate', async () => {

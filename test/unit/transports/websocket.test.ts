@@ -5,14 +5,14 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { describe, expect, test, vi } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
-import type { RaftRequest } from '../../../src/core/messages.js';
-import type { Receive } from '../../../src/runtime/transport.js';
-import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
-import type { RaftReply } from '../../../src/wire/replies.js';
-import { fakeTimers } from '../../support/fake-timers.js';
-import { PATIENCE_MS } from '../../support/patience.js';
-import { freeAddress } from '../../support/ports.js';
-import { slowTest } from '../../support/sweeps.js';
+import type { RaftRequest } from '../../../src/core/messages.ts';
+import type { Receive } from '../../../src/runtime/transport.ts';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.ts';
+import type { RaftReply } from '../../../src/wire/replies.ts';
+import { fakeTimers } from '../../support/fake-timers.ts';
+import { PATIENCE_MS } from '../../support/patience.ts';
+import { freeAddress } from '../../support/ports.ts';
+import { slowTest } from '../../support/sweeps.ts';
 import {
   answerPeer,
   cleanups,
@@ -22,9 +22,9 @@ import {
   SNAPSHOT,
   send,
   state,
-} from '../../support/transports/http.js';
-import { proxyTo } from '../../support/transports/proxy.js';
-import { dialed, introduction, next, peer, peerViaProxy } from '../../support/transports/websocket.js';
+} from '../../support/transports/http.ts';
+import { proxyTo } from '../../support/transports/proxy.ts';
+import { dialed, introduction, next, peer, peerViaProxy } from '../../support/transports/websocket.ts';
 
 const HOLD: RaftRequest = { type: 'hold', ip: 'client', wait: true };
 

@@ -7,12 +7,12 @@ import { syncBuiltinESMExports } from 'node:module';
 import { Socket } from 'node:net';
 import timers from 'node:timers/promises';
 import { beforeEach, describe, expect, type MockInstance, test, vi } from 'vitest';
-import type { RaftRequest } from '../../../src/core/messages.js';
-import type { Transport } from '../../../src/runtime/transport.js';
-import { PeerAgent } from '../../../src/transports/http/agent.js';
-import { NacosTransport } from '../../../src/transports/nacos/nacos.js';
-import { addressesOf } from '../../../src/transports/shared/dns.js';
-import { gate } from '../../support/promises.js';
+import type { RaftRequest } from '../../../src/core/messages.ts';
+import type { Transport } from '../../../src/runtime/transport.ts';
+import { PeerAgent } from '../../../src/transports/http/agent.ts';
+import { NacosTransport } from '../../../src/transports/nacos/nacos.ts';
+import { addressesOf } from '../../../src/transports/shared/dns.ts';
+import { gate } from '../../support/promises.ts';
 import {
   answerPeer,
   ask,
@@ -27,7 +27,7 @@ import {
   SNAPSHOT,
   serve,
   TYPE,
-} from '../../support/transports/http.js';
+} from '../../support/transports/http.ts';
 
 const LOOPBACK = [{ address: '127.0.0.1', family: 4 }];
 

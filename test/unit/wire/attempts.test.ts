@@ -5,9 +5,9 @@ import {
   isIncomplete,
   progressOf,
   troubledRunsOf,
-} from '../../../src/wire/attempts.js';
-import type { ScheduleAttempt } from '../../../src/wire/metrics-reply.js';
-import type { ScheduleReport } from '../../../src/wire/schedules.js';
+} from '../../../src/wire/attempts.ts';
+import type { ScheduleAttempt } from '../../../src/wire/metrics-reply.ts';
+import type { ScheduleReport } from '../../../src/wire/schedules.ts';
 
 const attempt = (scheduledAtMs: number, result: string, more = {}) => ({
   scheduledAtMs,

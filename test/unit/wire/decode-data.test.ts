@@ -8,7 +8,7 @@ import {
   MAX_ITEMS,
   MAX_KEY_LENGTH,
   MAX_VALUE_LENGTH,
-} from '../../../src/wire/data.js';
+} from '../../../src/wire/data.ts';
 import {
   decodeBeat,
   decodeBeatReply,
@@ -16,10 +16,10 @@ import {
   decodePeerReply,
   decodeRequest,
   decodeVote,
-} from '../../../src/wire/decode.js';
-import { decodeNacosDatumsReply, MAX_DATUMS } from '../../../src/wire/nacos.js';
-import { type Decode, objection } from '../../support/messages.js';
-import { peer } from '../../support/virtual/requests.js';
+} from '../../../src/wire/decode.ts';
+import { decodeNacosDatumsReply, MAX_DATUMS } from '../../../src/wire/nacos.ts';
+import { type Decode, objection } from '../../support/messages.ts';
+import { peer } from '../../support/virtual/requests.ts';
 
 type Draft = Record<string, unknown>;
 

@@ -1,14 +1,14 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { decodeRequest } from '../../../src/wire/decode.js';
+import { decodeRequest } from '../../../src/wire/decode.ts';
 import {
   decodeBeatsReply,
   decodeGroupReplies,
   MAX_GROUP_REQUESTS,
   MAX_GROUPS,
-} from '../../../src/wire/groups.js';
-import { arbitraryRequest, objection, SEED } from '../../support/messages.js';
-import { peer } from '../../support/virtual/requests.js';
+} from '../../../src/wire/groups.ts';
+import { arbitraryRequest, objection, SEED } from '../../support/messages.ts';
+import { peer } from '../../support/virtual/requests.ts';
 
 const LED = { group: 'g', term: 3 };
 const BEATS = {

@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { RaftError, type RaftErrorCode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { MAX_IP_LENGTH } from '../../../src/core/membership.js';
-import { MAX_KEY_LENGTH } from '../../../src/wire/data.js';
+import { MAX_IP_LENGTH } from '../../../src/core/membership.ts';
+import { MAX_KEY_LENGTH } from '../../../src/wire/data.ts';
 import {
   decodeBeat,
   decodeBeatReply,
@@ -10,10 +10,10 @@ import {
   decodeRequest,
   decodeVote,
   decodeVoteReply,
-} from '../../../src/wire/decode.js';
-import { MAX_DATUMS } from '../../../src/wire/nacos.js';
-import { arbitraryPeer, arbitraryRequest, SEED } from '../../support/messages.js';
-import { sweepOr } from '../../support/sweeps.js';
+} from '../../../src/wire/decode.ts';
+import { MAX_DATUMS } from '../../../src/wire/nacos.ts';
+import { arbitraryPeer, arbitraryRequest, SEED } from '../../support/messages.ts';
+import { sweepOr } from '../../support/sweeps.ts';
 
 type Decode = (raw: unknown) => unknown;
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Fields } from '../../../src/wire/fields.js';
+import { Fields } from '../../../src/wire/fields.ts';
 
 test('lenientList skips an invalid item, but rethrows an unexpected error from the item decoder', () => {
   const fields = new Fields({ items: [{ term: 1 }, { term: 'x' }, null] }, 'reply', 'BAD_REPLY');

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { GROUP_NAME, isGroupName } from '../../../src/wire/limits.js';
+import { GROUP_NAME, isGroupName } from '../../../src/wire/limits.ts';
 
 test('a group name is a string of 1 to 256 characters without control characters', () => {
   expect(GROUP_NAME).toMatch(/1 to 256.*control characters/);

@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { readLongJson } from '../../../src/wire/long-json.js';
-import { FUZZ } from '../../stress/fuzz/hostile.js';
-import { slowTest, sweepOr } from '../../support/sweeps.js';
+import { readLongJson } from '../../../src/wire/long-json.ts';
+import { FUZZ } from '../../stress/fuzz/hostile.ts';
+import { slowTest, sweepOr } from '../../support/sweeps.ts';
 
 /**
  * Padding for short inputs, which is needed because the parser limits the number of arrays relative to the

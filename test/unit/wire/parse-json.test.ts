@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { parseJson, parseJsonIncrementally } from '../../../src/wire/parse-json.js';
-import { long, nameOf } from '../../stress/security/long.js';
-import { sweepOr } from '../../support/sweeps.js';
+import { parseJson, parseJsonIncrementally } from '../../../src/wire/parse-json.ts';
+import { long, nameOf } from '../../stress/security/long.ts';
+import { sweepOr } from '../../support/sweeps.ts';
 
 const LENGTH = 1_000_000;
 

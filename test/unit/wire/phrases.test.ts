@@ -1,8 +1,8 @@
 // The product writes every message in these tests, so rewording one fails here unless it is still recognized.
 import type { Elector, RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { summarizeNoLeader } from '../../../src/observe/page/no-leader.js';
-import { describeDelay, describeJobFaults } from '../../../src/runtime/health/health.js';
+import { summarizeNoLeader } from '../../../src/observe/page/no-leader.ts';
+import { describeDelay, describeJobFaults } from '../../../src/runtime/health/health.ts';
 import {
   answeringId,
   handoverHeadline,
@@ -12,14 +12,14 @@ import {
   PREAMBLE,
   RECOVER_COMMAND,
   SYMPTOM,
-} from '../../../src/wire/phrases.js';
-import { A, B, C, L } from '../../support/constants.js';
-import { PEER_CLUSTERS, sleeper } from '../../support/jobs/clusters.js';
-import { fail } from '../../support/schedules/schedule-cluster.js';
-import { elected } from '../../support/schedules/service.js';
-import { HostCluster } from '../../support/virtual/host-cluster.js';
-import { NodeCluster, type NodeClusterOptions } from '../../support/virtual/node-cluster.js';
-import { ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
+} from '../../../src/wire/phrases.ts';
+import { A, B, C, L } from '../../support/constants.ts';
+import { PEER_CLUSTERS, sleeper } from '../../support/jobs/clusters.ts';
+import { fail } from '../../support/schedules/schedule-cluster.ts';
+import { elected } from '../../support/schedules/service.ts';
+import { HostCluster } from '../../support/virtual/host-cluster.ts';
+import { NodeCluster, type NodeClusterOptions } from '../../support/virtual/node-cluster.ts';
+import { ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.ts';
 
 async function healthOfLoneNode(options: NodeClusterOptions): Promise<string> {
   const cluster = new NodeCluster([A, B, C], options);

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { parseTime } from '../../../src/wire/time.js';
+import { parseTime } from '../../../src/wire/time.ts';
 
 const parse = (text: string): number => parseTime('time', text, 'BAD_OPTION');
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { ScheduleReport } from '../../../src/wire/schedules.js';
-import { describeUnreadable } from '../../../src/wire/unreadable.js';
+import type { ScheduleReport } from '../../../src/wire/schedules.ts';
+import { describeUnreadable } from '../../../src/wire/unreadable.ts';
 
 test('schedules that are unreadable for the same reason share a sentence', () => {
   const schedules = [

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
+import { decodeVotingStatus } from '../../../src/wire/voting-status.ts';
 
 const HEALTH = {
   ok: false,

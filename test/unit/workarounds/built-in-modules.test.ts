@@ -1,6 +1,6 @@
 import { RaftNode } from 'raftbeat';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { ValueCache } from '../../../src/replicas/value-cache.js';
+import { ValueCache } from '../../../src/replicas/value-cache.ts';
 
 describe('without process.getBuiltinModule, as in a browser,', () => {
   beforeEach(() => {

@@ -2,9 +2,9 @@ import http from 'node:http';
 import { PassThrough } from 'node:stream';
 import { expect, test, vi } from 'vitest';
 import type { WebSocket } from 'ws';
-import { overConnection } from '../../../src/workarounds/ws-connection.js';
-import { SNAPSHOT } from '../../support/transports/http.js';
-import { peer } from '../../support/transports/websocket.js';
+import { overConnection } from '../../../src/workarounds/ws-connection.ts';
+import { SNAPSHOT } from '../../support/transports/http.ts';
+import { peer } from '../../support/transports/websocket.ts';
 
 test('a WebSocket still connects when a library such as global-agent has patched http.request', async () => {
   const patched = vi.spyOn(http, 'request').mockImplementation(() => {

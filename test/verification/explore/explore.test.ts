@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { afterEach, expect, test, vi } from 'vitest';
-import { explore } from './explore.js';
-import { SimulationWorker } from './simulation-worker.js';
+import { explore } from './explore.ts';
+import { SimulationWorker } from './simulation-worker.ts';
 
 afterEach(() => void vi.useRealTimers());
 

@@ -2,9 +2,9 @@ import { randomInt } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
-import { MAX_WORKERS, number } from '../simulation/arguments.js';
-import type { Run } from './serve.js';
-import { SimulationWorker } from './simulation-worker.js';
+import { MAX_WORKERS, number } from '../simulation/arguments.ts';
+import type { Run } from './serve.ts';
+import { SimulationWorker } from './simulation-worker.ts';
 
 const DEFAULT_MINUTES = 10;
 const PROGRESS_MS = 30_000;

@@ -1,5 +1,5 @@
 // Simulations for explore.test.ts. Each one but the first is red on seed 2, in its own way.
-import { serve } from './serve.js';
+import { serve } from './serve.ts';
 
 const onSeed2 = (fail: () => unknown) => async (seed: number) => seed === 2 && fail();
 

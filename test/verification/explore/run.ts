@@ -1,4 +1,4 @@
-import { explore } from './explore.js';
+import { explore } from './explore.ts';
 
 const USAGE = `Usage: npm run explore -- [--minutes N] [--seed S]
        npm run explore -- --repeat SIMULATION --seed S`;

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { inspect } from 'node:util';
 import { Worker } from 'node:worker_threads';
-import type { Run } from './serve.js';
+import type { Run } from './serve.ts';
 
 /** Runs simulations in a thread, so that even a busy loop can be ended. */
 export class SimulationWorker {

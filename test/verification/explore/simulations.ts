@@ -1,19 +1,19 @@
 // The simulations of `npm run explore`. This file is the entry point of its workers.
 import { formatReport, simulate } from 'raftbeat/testing';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { groupCluster, nodeCluster, type PeerCluster } from '../../support/jobs/clusters.js';
-import { runChaos } from '../../support/replicas/chaos.js';
-import { Cancels } from '../../support/schedules/cancels.js';
-import { FaultyRun } from '../../support/schedules/faulty-run.js';
-import { LongRuns } from '../../support/schedules/long-runs.js';
-import { DefaultOperations, Operations, RegistryOperations } from '../../support/schedules/operations.js';
-import { AimedOutages } from '../../support/schedules/outages.js';
-import { CLUSTERS, RegistryRuns } from '../../support/schedules/registry-runs.js';
-import { KINDS, type Kind } from '../../support/schedules/service.js';
-import { RecurringFaults } from '../../support/virtual/recurring-faults.js';
-import { optionsOf, sharesOf } from '../simulation/arguments.js';
-import { JobSimulation } from '../simulation/job-simulation.js';
-import { type Simulations, serve } from './serve.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { groupCluster, nodeCluster, type PeerCluster } from '../../support/jobs/clusters.ts';
+import { runChaos } from '../../support/replicas/chaos.ts';
+import { Cancels } from '../../support/schedules/cancels.ts';
+import { FaultyRun } from '../../support/schedules/faulty-run.ts';
+import { LongRuns } from '../../support/schedules/long-runs.ts';
+import { DefaultOperations, Operations, RegistryOperations } from '../../support/schedules/operations.ts';
+import { AimedOutages } from '../../support/schedules/outages.ts';
+import { CLUSTERS, RegistryRuns } from '../../support/schedules/registry-runs.ts';
+import { KINDS, type Kind } from '../../support/schedules/service.ts';
+import { RecurringFaults } from '../../support/virtual/recurring-faults.ts';
+import { optionsOf, sharesOf } from '../simulation/arguments.ts';
+import { JobSimulation } from '../simulation/job-simulation.ts';
+import { type Simulations, serve } from './serve.ts';
 
 serve({
   nodes: (seed) => checkSimulator(seed, '--elections', ...nodeFlags(seed)),

@@ -1,4 +1,4 @@
-import type { Local } from './local.js';
+import type { Local } from './local.ts';
 
 /** The limits of a run of the election model. */
 export interface Bounds {

@@ -1,11 +1,11 @@
-import { type Bounds, SMALL } from './bounds.js';
-import { explore } from './explore.js';
-import { type MembershipBounds, SMALL_MEMBERSHIP } from './membership/bounds.js';
-import { exploreMembership } from './membership/space.js';
-import { type RegistryBounds, SMALL_REGISTRY } from './registry/bounds.js';
-import { exploreRegistry } from './registry/explore.js';
-import type { Outcome } from './search.js';
-import { FOUR_TERMS } from './waypoints.js';
+import { type Bounds, SMALL } from './bounds.ts';
+import { explore } from './explore.ts';
+import { type MembershipBounds, SMALL_MEMBERSHIP } from './membership/bounds.ts';
+import { exploreMembership } from './membership/space.ts';
+import { type RegistryBounds, SMALL_REGISTRY } from './registry/bounds.ts';
+import { exploreRegistry } from './registry/explore.ts';
+import type { Outcome } from './search.ts';
+import { FOUR_TERMS } from './waypoints.ts';
 
 /** A named run of one of the models. */
 export interface Case {

@@ -1,6 +1,6 @@
-import type { Bounds } from './bounds.js';
-import { type Outcome, Search } from './search.js';
-import { States } from './states.js';
+import type { Bounds } from './bounds.ts';
+import { type Outcome, Search } from './search.ts';
+import { States } from './states.ts';
 
 /** Searches the reachable states breadth-first, and stops at the first violation. */
 export function explore(bounds: Bounds, progress?: (text: string) => void): Outcome {

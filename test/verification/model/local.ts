@@ -1,15 +1,15 @@
-import { RaftCore } from '../../../src/core/core.js';
-import type { Rejoin, RejoinState } from '../../../src/core/joining/rejoin.js';
-import type { LeaseState } from '../../../src/core/lease.js';
-import { Lease } from '../../../src/core/lease.js';
-import type { Beat, PeerReply, Vote } from '../../../src/core/messages.js';
-import type { StoredState } from '../../../src/core/outputs.js';
-import { type PeerSnapshot, type PeerState, RaftPeer } from '../../../src/core/peer.js';
-import type { LeaderState } from '../../../src/core/peer-set.js';
-import { RaftPeerSet } from '../../../src/core/peer-set.js';
-import type { CoreState } from '../../../src/core/state.js';
-import { leaseMs, type Timing } from '../../../src/core/timing.js';
-import type { Bounds } from './bounds.js';
+import { RaftCore } from '../../../src/core/core.ts';
+import type { Rejoin, RejoinState } from '../../../src/core/joining/rejoin.ts';
+import type { LeaseState } from '../../../src/core/lease.ts';
+import { Lease } from '../../../src/core/lease.ts';
+import type { Beat, PeerReply, Vote } from '../../../src/core/messages.ts';
+import type { StoredState } from '../../../src/core/outputs.ts';
+import { type PeerSnapshot, type PeerState, RaftPeer } from '../../../src/core/peer.ts';
+import type { LeaderState } from '../../../src/core/peer-set.ts';
+import { RaftPeerSet } from '../../../src/core/peer-set.ts';
+import type { CoreState } from '../../../src/core/state.ts';
+import { leaseMs, type Timing } from '../../../src/core/timing.ts';
+import type { Bounds } from './bounds.ts';
 
 /** One unit of time, in ms. */
 export const UNIT = 1_000;

@@ -1,8 +1,8 @@
-import type { Bounds } from './bounds.js';
-import { CANDIDATE, type Cores, LEADER, type Local, NONE } from './local.js';
-import { ACK, ageOf, GRANT, kindOf, PRE_GRANT, renamed, termOf } from './message.js';
-import { END_CANDIDACY, END_LEADERSHIP, END_REJOIN, END_ROUND } from './message-sets.js';
-import { CRASH, CRASH_SAVED, INPUTS, type Step, step } from './step.js';
+import type { Bounds } from './bounds.ts';
+import { CANDIDATE, type Cores, LEADER, type Local, NONE } from './local.ts';
+import { ACK, ageOf, GRANT, kindOf, PRE_GRANT, renamed, termOf } from './message.ts';
+import { END_CANDIDACY, END_LEADERSHIP, END_REJOIN, END_ROUND } from './message-sets.ts';
+import { CRASH, CRASH_SAVED, INPUTS, type Step, step } from './step.ts';
 
 /** The result of an input, as interned ids. */
 export interface Transition {

@@ -1,4 +1,4 @@
-import type { Bounds } from './bounds.js';
+import type { Bounds } from './bounds.ts';
 import {
   ACK,
   ALL,
@@ -17,7 +17,7 @@ import {
   termOf,
   toOf,
   VOTE,
-} from './message.js';
+} from './message.ts';
 
 /**
  * These flags mark the end of a node's pre-vote round, leadership or candidacy. The messages of a phase that

@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
-import { RaftCore } from '../../../src/core/core.js';
-import { Lease } from '../../../src/core/lease.js';
-import type { RaftCoreOptions } from '../../../src/core/options.js';
-import { RaftPeerSet } from '../../../src/core/peer-set.js';
-import { Registry } from '../../../src/core/registry/registry.js';
-import { planted, wrong } from '../seeded-bugs/wrong.js';
-import { SMALL } from './bounds.js';
-import { explore } from './explore.js';
-import { HashSet } from './hash-set.js';
-import { Cores, FIELDS, NOW, UNIT } from './local.js';
+import { RaftCore } from '../../../src/core/core.ts';
+import { Lease } from '../../../src/core/lease.ts';
+import type { RaftCoreOptions } from '../../../src/core/options.ts';
+import { RaftPeerSet } from '../../../src/core/peer-set.ts';
+import { Registry } from '../../../src/core/registry/registry.ts';
+import { planted, wrong } from '../seeded-bugs/wrong.ts';
+import { SMALL } from './bounds.ts';
+import { explore } from './explore.ts';
+import { HashSet } from './hash-set.ts';
+import { Cores, FIELDS, NOW, UNIT } from './local.ts';
 
 describe('the model checker', () => {
   test('lists every state field of RaftCore as either modeled or deliberately omitted', () => {

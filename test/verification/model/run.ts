@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
-import type { Bounds } from './bounds.js';
-import { CASES, type Case, electionCase } from './cases.js';
-import type { Outcome } from './search.js';
+import type { Bounds } from './bounds.ts';
+import { CASES, type Case, electionCase } from './cases.ts';
+import type { Outcome } from './search.ts';
 
 /** The default state limit per case, which keeps a run to minutes. */
 const DEFAULT_STATES = 50_000;

@@ -1,5 +1,5 @@
-import { HashSet } from './hash-set.js';
-import { Int32List } from './int32-list.js';
+import { HashSet } from './hash-set.ts';
+import { Int32List } from './int32-list.ts';
 
 /**
  * Receives each move that changes something. The new state is in `Space.next`, unless the move violates an

@@ -1,9 +1,9 @@
-import type { Bounds } from './bounds.js';
-import { Cores, LEADER, type Local, NONE } from './local.js';
-import { isObsolete, Locals, type Transition } from './locals.js';
-import { ACK, ageOf, CODES, kindOf, toOf } from './message.js';
-import { MessageSets } from './message-sets.js';
-import type { Space, Visit } from './search.js';
+import type { Bounds } from './bounds.ts';
+import { Cores, LEADER, type Local, NONE } from './local.ts';
+import { isObsolete, Locals, type Transition } from './locals.ts';
+import { ACK, ageOf, CODES, kindOf, toOf } from './message.ts';
+import { MessageSets } from './message-sets.ts';
+import type { Space, Visit } from './search.ts';
 import {
   CRASH,
   CRASH_SAVED,
@@ -16,8 +16,8 @@ import {
   SAVED,
   TICK,
   WIPE,
-} from './step.js';
-import { readable } from './trace.js';
+} from './step.ts';
+import { readable } from './trace.ts';
 
 const TIME = 8 * INPUTS;
 

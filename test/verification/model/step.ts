@@ -1,8 +1,8 @@
-import type { RaftCore } from '../../../src/core/core.js';
-import type { Output } from '../../../src/core/outputs.js';
-import { SharedLease } from '../../../src/core/shared-lease.js';
-import type { Bounds } from './bounds.js';
-import { CANDIDATE, type Cores, FOLLOWER, ID, LEADER, type Local, NONE, NOW, UNIT } from './local.js';
+import type { RaftCore } from '../../../src/core/core.ts';
+import type { Output } from '../../../src/core/outputs.ts';
+import { SharedLease } from '../../../src/core/shared-lease.ts';
+import type { Bounds } from './bounds.ts';
+import { CANDIDATE, type Cores, FOLLOWER, ID, LEADER, type Local, NONE, NOW, UNIT } from './local.ts';
 import {
   ACK,
   ALL,
@@ -22,7 +22,7 @@ import {
   termOf,
   textOfMessage,
   VOTE,
-} from './message.js';
+} from './message.ts';
 
 /**
  * An input below this value is the arrival of a message, encoded as `from * CODES + code`. The other inputs

@@ -1,6 +1,6 @@
-import { LEADER, type Local, NONE } from './local.js';
-import type { States } from './states.js';
-import { INPUTS, textOfInput } from './step.js';
+import { LEADER, type Local, NONE } from './local.ts';
+import type { States } from './states.ts';
+import { INPUTS, textOfInput } from './step.ts';
 
 /** Formats a counterexample with the nodes' original names. */
 export function readable(states: States, moves: readonly number[]): readonly string[] {

@@ -1,5 +1,5 @@
-import type { Bounds, Waypoint } from './bounds.js';
-import { LEADER, type Local } from './local.js';
+import type { Bounds, Waypoint } from './bounds.ts';
+import { LEADER, type Local } from './local.ts';
 
 type Rest = (other: Local, leader: Local, third: Local) => boolean;
 

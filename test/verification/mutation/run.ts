@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Stryker } from '@stryker-mutator/core';
-import { ignoreShellSettings } from '../../support/shell-settings.js';
+import { ignoreShellSettings } from '../../support/shell-settings.ts';
 
 ignoreShellSettings();
 // The runner does not load Vitest's configuration, which sets this.

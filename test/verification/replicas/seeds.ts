@@ -1,8 +1,8 @@
 // Runs the seeds and prints the total number of leaderships. It runs outside the test runner, because the
 // runner's module loader slows the simulation down.
 
-import { seedCount } from '../../support/brief.js';
-import { runChaos } from '../../support/replicas/chaos.js';
+import { seedCount } from '../../support/brief.ts';
+import { runChaos } from '../../support/replicas/chaos.ts';
 
 let leaderships = 0;
 for (let seed = 1; seed <= seedCount(1_000); seed++)

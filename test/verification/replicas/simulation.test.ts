@@ -2,10 +2,10 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { seedCount } from '../../support/brief.js';
-import { buildProgram } from '../../support/bundled.js';
-import { compiled } from '../../support/compiled.js';
-import type { RuleName } from '../../support/replicas/rules.js';
+import { seedCount } from '../../support/brief.ts';
+import { buildProgram } from '../../support/bundled.ts';
+import { compiled } from '../../support/compiled.ts';
+import type { RuleName } from '../../support/replicas/rules.ts';
 
 test('replicas stay safe and recover in simulated runs with clock drift, pauses, partitions and crashes', async () => {
   const program = await compiled(new URL('seeds.ts', import.meta.url));

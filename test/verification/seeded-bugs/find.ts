@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { RaftError } from 'raftbeat';
 import { type SimOptions, simulate } from 'raftbeat/testing';
-import { rerun } from '../../unit/scenarios/runner.js';
-import { type Bounds, SMALL } from '../model/bounds.js';
-import { explore } from '../model/explore.js';
+import { rerun } from '../../unit/scenarios/runner.ts';
+import { type Bounds, SMALL } from '../model/bounds.ts';
+import { explore } from '../model/explore.ts';
 
 /**
  * Searches for a violation in the code as it is currently patched. Returns a description, or null if it finds

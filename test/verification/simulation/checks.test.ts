@@ -1,16 +1,16 @@
 import { RaftError, RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { type SimNodeClass, type SimPeer, simulate } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import type { Batch } from '../../../src/core/registry/datum.js';
-import type { Revision } from '../../../src/core/revision.js';
-import type { CheckName } from '../../../src/testing/sim/checks.js';
-import { CommitChecker } from '../../../src/testing/sim/commit-checker.js';
-import { ElectionChecker } from '../../../src/testing/sim/election-checker.js';
-import { GroupLists } from '../../../src/testing/sim/group-lists.js';
-import { HeldData } from '../../../src/testing/sim/held-data.js';
-import { PromiseChecker } from '../../../src/testing/sim/promise-checker.js';
-import { GroupMember, type Process } from '../../../src/testing/sim/state.js';
-import { TermChecker } from '../../../src/testing/sim/term-checker.js';
+import type { Batch } from '../../../src/core/registry/datum.ts';
+import type { Revision } from '../../../src/core/revision.ts';
+import type { CheckName } from '../../../src/testing/sim/checks.ts';
+import { CommitChecker } from '../../../src/testing/sim/commit-checker.ts';
+import { ElectionChecker } from '../../../src/testing/sim/election-checker.ts';
+import { GroupLists } from '../../../src/testing/sim/group-lists.ts';
+import { HeldData } from '../../../src/testing/sim/held-data.ts';
+import { PromiseChecker } from '../../../src/testing/sim/promise-checker.ts';
+import { GroupMember, type Process } from '../../../src/testing/sim/state.ts';
+import { TermChecker } from '../../../src/testing/sim/term-checker.ts';
 
 /** Returns a `report` callback, and the list of failed checks that it fills. */
 function recorder(): { readonly seen: CheckName[]; readonly report: (check: CheckName) => void } {

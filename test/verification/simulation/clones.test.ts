@@ -1,7 +1,7 @@
 import { RaftNode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { Simulation } from '../../../src/testing/sim/simulation.js';
-import { type Machine, SimState } from '../../../src/testing/sim/state.js';
+import { Simulation } from '../../../src/testing/sim/simulation.ts';
+import { type Machine, SimState } from '../../../src/testing/sim/state.ts';
 
 const L = 500;
 

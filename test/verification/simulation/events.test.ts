@@ -1,7 +1,7 @@
 import { RaftNode } from 'raftbeat';
 import { formatReport, simulate } from 'raftbeat/testing';
 import { afterEach, expect, test, vi } from 'vitest';
-import { LeaderView } from '../../../src/runtime/leader-view.js';
+import { LeaderView } from '../../../src/runtime/leader-view.ts';
 
 afterEach(() => vi.restoreAllMocks());
 

@@ -1,9 +1,9 @@
 import { type RaftMetrics, RaftNode } from 'raftbeat';
 import { formatReport, simulate } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { L } from '../../support/constants.js';
-import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { L } from '../../support/constants.ts';
+import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.ts';
 
 test('the simulator detects a health report that overstates failuresTolerated', async () => {
   class Optimist extends RaftNode {

@@ -1,6 +1,6 @@
 import { type LeaderContext, RaftError } from 'raftbeat';
-import { SimRandom } from '../../../src/testing/sim/random.js';
-import { L } from '../../support/constants.js';
+import { SimRandom } from '../../../src/testing/sim/random.ts';
+import { L } from '../../support/constants.ts';
 import {
   delayTransferReplies,
   HANDOVER_MS,
@@ -8,7 +8,7 @@ import {
   type PeerCluster,
   sleeper,
   untilAborted,
-} from '../../support/jobs/clusters.js';
+} from '../../support/jobs/clusters.ts';
 
 const JOBS_PER_NODE = 3;
 const SAMPLE_MS = L / 4;

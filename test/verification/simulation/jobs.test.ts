@@ -1,13 +1,13 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { describe, expect, test } from 'vitest';
-import { FailurePolicy } from '../../../src/runtime/jobs/failure-policy.js';
-import { JobRunner } from '../../../src/runtime/jobs/job-runner.js';
-import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
-import { seedCount } from '../../support/brief.js';
-import { groupCluster, nodeCluster, PEER_CLUSTERS } from '../../support/jobs/clusters.js';
-import { forbidUnhandledRejections } from '../../support/promises.js';
-import { type Plant, planted, wrong } from '../seeded-bugs/wrong.js';
-import { JobSimulation } from './job-simulation.js';
+import { FailurePolicy } from '../../../src/runtime/jobs/failure-policy.ts';
+import { JobRunner } from '../../../src/runtime/jobs/job-runner.ts';
+import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.ts';
+import { seedCount } from '../../support/brief.ts';
+import { groupCluster, nodeCluster, PEER_CLUSTERS } from '../../support/jobs/clusters.ts';
+import { forbidUnhandledRejections } from '../../support/promises.ts';
+import { type Plant, planted, wrong } from '../seeded-bugs/wrong.ts';
+import { JobSimulation } from './job-simulation.ts';
 
 forbidUnhandledRejections();
 

@@ -1,6 +1,6 @@
 import { formatReport, simulate } from 'raftbeat/testing';
 import { afterEach, expect, test, vi } from 'vitest';
-import { SeenHeartbeats } from '../../../src/runtime/driving/seen-heartbeats.js';
+import { SeenHeartbeats } from '../../../src/runtime/driving/seen-heartbeats.ts';
 
 afterEach(() => vi.restoreAllMocks());
 

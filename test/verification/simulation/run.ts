@@ -1,6 +1,6 @@
 import { fork } from 'node:child_process';
 import { type DataReport, formatReport, shrink, simulate } from 'raftbeat/testing';
-import { MAX_WORKERS, optionsOf, type Share, sharesOf } from './arguments.js';
+import { MAX_WORKERS, optionsOf, type Share, sharesOf } from './arguments.ts';
 
 interface Result {
   events: number;

@@ -1,7 +1,7 @@
 import { formatReport, type SimOptions, type SimReport, simulate } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import type { CheckName } from '../../../src/testing/sim/checks.js';
-import { seedCount } from '../../support/brief.js';
+import type { CheckName } from '../../../src/testing/sim/checks.ts';
+import { seedCount } from '../../support/brief.ts';
 
 const TIME_FAULTS = ['isolate', 'mute', 'deafen', 'cut', 'crash', 'drift', 'weather'] as const;
 

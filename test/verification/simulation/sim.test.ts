@@ -9,7 +9,7 @@ import {
   simulate,
 } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { Scheduler } from '../../../src/testing/sim/scheduler.js';
+import { Scheduler } from '../../../src/testing/sim/scheduler.ts';
 
 /** Returns a node class whose instances are patched by `change`. */
 function nodeThat(change: (node: RaftNode) => void): SimNodeClass {

@@ -1,9 +1,9 @@
 import { formatReport, type SimOptions, simulate } from 'raftbeat/testing';
 import { afterEach, describe, expect, type MockInstance, test, vi } from 'vitest';
-import { Lease } from '../../../src/core/lease.js';
-import { HostDriver } from '../../../src/host/host-driver.js';
-import { RaftController } from '../../../src/node/controller.js';
-import type { RaftReply } from '../../../src/wire/replies.js';
+import { Lease } from '../../../src/core/lease.ts';
+import { HostDriver } from '../../../src/host/host-driver.ts';
+import { RaftController } from '../../../src/node/controller.ts';
+import type { RaftReply } from '../../../src/wire/replies.ts';
 
 afterEach(() => vi.restoreAllMocks());
 

@@ -1,8 +1,8 @@
 import { type FaultKind, formatReport, simulate } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { drawData } from '../../../src/testing/sim/data.js';
-import { drawFaults } from '../../../src/testing/sim/faults.js';
-import { seedCount } from '../../support/brief.js';
+import { drawData } from '../../../src/testing/sim/data.ts';
+import { drawFaults } from '../../../src/testing/sim/faults.ts';
+import { seedCount } from '../../support/brief.ts';
 
 const RUNS = seedCount(12);
 const KINDS: readonly FaultKind[] = ['crash', 'cut', 'weather', 'transfer', 'clone'];

@@ -1,5 +1,5 @@
 // Builds a service from the manual's program for one process and its recipes for development tools.
-import { readDocument, recipesOf } from '../../../docs/documents.js';
+import { readDocument, recipesOf } from '../../../docs/documents.ts';
 
 const PROGRAM = recipesOf('src/docs/replicas.md')('SINGLE_PROCESS').code;
 

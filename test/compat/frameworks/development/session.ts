@@ -1,9 +1,9 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
-import { isAlive, Run, until } from '../../../support/runs.js';
-import type { Project } from '../project.js';
-import { asService, VITE_SERVER } from './programs.js';
+import { isAlive, Run, until } from '../../../support/runs.ts';
+import type { Project } from '../project.ts';
+import { asService, VITE_SERVER } from './programs.ts';
 
 const TSCONFIG = { compilerOptions: { module: 'commonjs', target: 'es2020', esModuleInterop: true } };
 

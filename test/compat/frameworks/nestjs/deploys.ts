@@ -1,10 +1,10 @@
 import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
-import { STEADY_TIMEOUT_MS } from '../../../support/patience.js';
-import { freeAddresses } from '../../../support/ports.js';
-import { type Run, until } from '../../../support/runs.js';
-import type { Project } from '../project.js';
-import { singleNode } from './service.js';
+import { STEADY_TIMEOUT_MS } from '../../../support/patience.ts';
+import { freeAddresses } from '../../../support/ports.ts';
+import { type Run, until } from '../../../support/runs.ts';
+import type { Project } from '../project.ts';
+import { singleNode } from './service.ts';
 
 const INTERRUPTED = /gave up on the run for (\S+); attempt 1 of 1 has no recorded result/g;
 

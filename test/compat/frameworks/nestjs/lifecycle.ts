@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { PRIMARY, stopWorker } from '../../../support/cluster-worker.js';
-import type { Project } from '../project.js';
-import { singleNode } from './service.js';
+import { PRIMARY, stopWorker } from '../../../support/cluster-worker.ts';
+import type { Project } from '../project.ts';
+import { singleNode } from './service.ts';
 
 const REJECTIONS: Readonly<Record<string, RegExp>> = {
   date: /^Reports.send in AppModule: a date .* Use a cron expression/,

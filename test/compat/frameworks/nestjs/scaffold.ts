@@ -1,5 +1,5 @@
 import { cpSync } from 'node:fs';
-import type { Project } from '../project.js';
+import type { Project } from '../project.ts';
 
 /** The major versions of `@nestjs/core` and `@nestjs/schedule`. */
 export interface Versions {

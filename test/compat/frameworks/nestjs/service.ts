@@ -2,8 +2,8 @@
 import { mkdtempSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { freeAddresses } from '../../../support/ports.js';
-import type { Project } from '../project.js';
+import { freeAddresses } from '../../../support/ports.ts';
+import type { Project } from '../project.ts';
 
 /** Returns the environment of a one-node cluster, which elects itself at once and outlasts any stall. */
 export async function singleNode(project: Project) {

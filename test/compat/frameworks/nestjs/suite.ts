@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe } from 'vitest';
-import { hasPostgres, type Postgres, startPostgres } from '../../../support/servers/postgres.js';
-import { Project } from '../project.js';
-import { testDeploys } from './deploys.js';
-import { testShutdown, testStartup } from './lifecycle.js';
-import { scaffold, type Versions } from './scaffold.js';
-import { testJest, testService } from './service.js';
+import { hasPostgres, type Postgres, startPostgres } from '../../../support/servers/postgres.ts';
+import { Project } from '../project.ts';
+import { testDeploys } from './deploys.ts';
+import { testShutdown, testStartup } from './lifecycle.ts';
+import { scaffold, type Versions } from './scaffold.ts';
+import { testJest, testService } from './service.ts';
 
 /**
  * Defines the tests of one major version of NestJS. They share one installed and compiled project.

@@ -22,9 +22,9 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { type BuildOptions, build } from 'esbuild';
 import { build as rolldown } from 'rolldown';
-import { environmentOf, readDocument } from '../../../docs/documents.js';
-import { freeAddresses } from '../../../support/ports.js';
-import { tarball } from '../../../support/tarball.js';
+import { environmentOf, readDocument } from '../../../docs/documents.ts';
+import { freeAddresses } from '../../../support/ports.ts';
+import { tarball } from '../../../support/tarball.ts';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const INSTALL = ['install', '--no-audit', '--no-fund', '--silent'] as const;

@@ -1,9 +1,9 @@
 // Three processes of the packed package on Mosquitto, through an outage, a crash and two rolling deploys.
 import { expect, test } from 'vitest';
-import { cleanups } from '../../../support/cleanups.js';
-import { isInstalled } from '../../../support/debian.js';
-import { MOSQUITTO, Server } from '../../../support/servers/server.js';
-import { Fleet, install, MEMBERS } from './fleet.js';
+import { cleanups } from '../../../support/cleanups.ts';
+import { isInstalled } from '../../../support/debian.ts';
+import { MOSQUITTO, Server } from '../../../support/servers/server.ts';
+import { Fleet, install, MEMBERS } from './fleet.ts';
 
 test.runIf(await isInstalled('mosquitto'))(
   'a job survives a broker restart, kill -9 and a deploy, and the gate stops a release that cannot send',

@@ -1,7 +1,7 @@
 import { connect, createServer, type Socket } from 'node:net';
-import type { Server } from '../../../support/servers/server.js';
-import { listening } from '../../../support/transports/http.js';
-import type { Outage } from './suite.js';
+import type { Server } from '../../../support/servers/server.ts';
+import { listening } from '../../../support/transports/http.ts';
+import type { Outage } from './suite.ts';
 
 /** Starts a proxy to `server`, which drops its connections during the outage without telling the clients. */
 export async function droppingProxy(scheme: string, server: Server, symptom: RegExp): Promise<Outage> {

@@ -4,13 +4,13 @@ import { dirname, join } from 'node:path';
 import { transformSync } from 'esbuild';
 import type { checkVoters } from 'raftbeat';
 import { expect } from 'vitest';
-import { ROOT } from '../../../docs/documents.js';
-import { cleanups } from '../../../support/cleanups.js';
-import { freeAddress } from '../../../support/ports.js';
-import { Run, until } from '../../../support/runs.js';
-import type { Server } from '../../../support/servers/server.js';
-import { tarball } from '../../../support/tarball.js';
-import { makeDirectory } from '../../../support/temp-directory.js';
+import { ROOT } from '../../../docs/documents.ts';
+import { cleanups } from '../../../support/cleanups.ts';
+import { freeAddress } from '../../../support/ports.ts';
+import { Run, until } from '../../../support/runs.ts';
+import type { Server } from '../../../support/servers/server.ts';
+import { tarball } from '../../../support/tarball.ts';
+import { makeDirectory } from '../../../support/temp-directory.ts';
 
 export const MEMBERS: readonly string[] = ['a', 'b', 'c'];
 

@@ -2,11 +2,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import mqtt from 'mqtt';
 import { test } from 'vitest';
-import { cleanups } from '../../../support/cleanups.js';
-import { isInstalled } from '../../../support/debian.js';
-import { MOSQUITTO, Server } from '../../../support/servers/server.js';
-import { makeDirectory } from '../../../support/temp-directory.js';
-import { expectToRecover, expectToSurvive } from './suite.js';
+import { cleanups } from '../../../support/cleanups.ts';
+import { isInstalled } from '../../../support/debian.ts';
+import { MOSQUITTO, Server } from '../../../support/servers/server.ts';
+import { makeDirectory } from '../../../support/temp-directory.ts';
+import { expectToRecover, expectToSurvive } from './suite.ts';
 
 test.runIf(await isInstalled('mosquitto'))(
   'the mqtt.js example survives stray messages and a broker restart',

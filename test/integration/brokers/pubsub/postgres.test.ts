@@ -1,8 +1,8 @@
 import pg from 'pg';
 import { test } from 'vitest';
-import { cleanups } from '../../../support/cleanups.js';
-import { hasPostgres, startPostgres } from '../../../support/servers/postgres.js';
-import { expectToSurvive } from './suite.js';
+import { cleanups } from '../../../support/cleanups.ts';
+import { hasPostgres, startPostgres } from '../../../support/servers/postgres.ts';
+import { expectToSurvive } from './suite.ts';
 
 test.runIf(await hasPostgres())('the pg example survives stray messages and a broker restart', async () => {
   const server = await startPostgres();

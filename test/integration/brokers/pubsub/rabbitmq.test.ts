@@ -1,10 +1,10 @@
 import { connect } from 'amqplib';
 import { test } from 'vitest';
-import { freeAddress } from '../../../support/ports.js';
-import { hasRabbitMq, startRabbitMq } from '../../../support/servers/rabbitmq.js';
-import { proxyTo } from '../../../support/transports/proxy.js';
-import { BusProgram, CERT, KEY, LEADS, LOGIN, PASSWORD, SECRET, TRUST } from '../settings/suite.js';
-import { expectToRecover, expectToSurvive, expectToSurviveSilence } from './suite.js';
+import { freeAddress } from '../../../support/ports.ts';
+import { hasRabbitMq, startRabbitMq } from '../../../support/servers/rabbitmq.ts';
+import { proxyTo } from '../../../support/transports/proxy.ts';
+import { BusProgram, CERT, KEY, LEADS, LOGIN, PASSWORD, SECRET, TRUST } from '../settings/suite.ts';
+import { expectToRecover, expectToSurvive, expectToSurviveSilence } from './suite.ts';
 
 test.runIf(await hasRabbitMq())(
   'the amqplib example survives stray messages and a broker restart',

@@ -1,10 +1,10 @@
 import { createClient } from 'redis';
 import { test } from 'vitest';
-import { cleanups } from '../../../support/cleanups.js';
-import { isInstalled } from '../../../support/debian.js';
-import { REDIS, Server } from '../../../support/servers/server.js';
-import { droppingProxy } from './dropping-proxy.js';
-import { expectToRecover, expectToSurvive } from './suite.js';
+import { cleanups } from '../../../support/cleanups.ts';
+import { isInstalled } from '../../../support/debian.ts';
+import { REDIS, Server } from '../../../support/servers/server.ts';
+import { droppingProxy } from './dropping-proxy.ts';
+import { expectToRecover, expectToSurvive } from './suite.ts';
 
 test.runIf(await isInstalled('redis-server'))(
   'the node-redis example survives stray messages and a broker restart',

@@ -1,11 +1,11 @@
 // Three processes of the packed package on Mosquitto adopt a secret, and then share their topic with another cluster.
 
 import { expect, test } from 'vitest';
-import { cleanups } from '../../../support/cleanups.js';
-import { isInstalled } from '../../../support/debian.js';
-import { MOSQUITTO, Server } from '../../../support/servers/server.js';
-import { SilentProxy } from '../../../support/servers/silent-proxy.js';
-import { Fleet, install, MEMBERS } from './fleet.js';
+import { cleanups } from '../../../support/cleanups.ts';
+import { isInstalled } from '../../../support/debian.ts';
+import { MOSQUITTO, Server } from '../../../support/servers/server.ts';
+import { SilentProxy } from '../../../support/servers/silent-proxy.ts';
+import { Fleet, install, MEMBERS } from './fleet.ts';
 
 const UNSIGNED = { REGISTRY: 'on' };
 const PRODUCTION = { ...UNSIGNED, RAFTBEAT_SECRET: 'the secret of production' };

@@ -1,9 +1,9 @@
 // These tests mostly wait for the clients' timeouts, so they run concurrently. RabbitMQ's is in its own file.
 import { describe, test } from 'vitest';
-import { isInstalled } from '../../../support/debian.js';
-import { hasPostgres, startPostgres } from '../../../support/servers/postgres.js';
-import { MOSQUITTO, REDIS, Server } from '../../../support/servers/server.js';
-import { expectToSurviveSilence } from './suite.js';
+import { isInstalled } from '../../../support/debian.ts';
+import { hasPostgres, startPostgres } from '../../../support/servers/postgres.ts';
+import { MOSQUITTO, REDIS, Server } from '../../../support/servers/server.ts';
+import { expectToSurviveSilence } from './suite.ts';
 
 describe.concurrent('after a silent connection and an unanswered handshake', async () => {
   test.runIf(await isInstalled('mosquitto'))('the mqtt.js example reconnects', async (context) => {

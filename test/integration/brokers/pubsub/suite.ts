@@ -1,8 +1,8 @@
 import { expect, type TestContext } from 'vitest';
-import { cleanups } from '../../../support/cleanups.js';
-import { type Run, runExample, until } from '../../../support/runs.js';
-import { SilentProxy } from '../../../support/servers/silent-proxy.js';
-import { makeDirectory } from '../../../support/temp-directory.js';
+import { cleanups } from '../../../support/cleanups.ts';
+import { type Run, runExample, until } from '../../../support/runs.ts';
+import { SilentProxy } from '../../../support/servers/silent-proxy.ts';
+import { makeDirectory } from '../../../support/temp-directory.ts';
 
 export interface Broker {
   readonly url: string;

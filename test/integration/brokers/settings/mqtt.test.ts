@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'vitest';
-import { isInstalled } from '../../../support/debian.js';
-import { MOSQUITTO } from '../../../support/servers/server.js';
+import { isInstalled } from '../../../support/debian.ts';
+import { MOSQUITTO } from '../../../support/servers/server.ts';
 import {
   BusProgram,
   CERT,
@@ -16,7 +16,7 @@ import {
   serve,
   TRUST,
   temporaryDirectory,
-} from './suite.js';
+} from './suite.ts';
 
 const program = BusProgram.ofExample('pubsub/mqtt.ts');
 

@@ -1,8 +1,8 @@
 import { describe, test } from 'vitest';
-import { recipesOf } from '../../../docs/documents.js';
-import { isInstalled } from '../../../support/debian.js';
-import { NATS } from '../../../support/servers/server.js';
-import { BusProgram, CERT, KEY, LEADS, LOGIN, PASSWORD, REFUSED, SECRET, serve, TRUST } from './suite.js';
+import { recipesOf } from '../../../docs/documents.ts';
+import { isInstalled } from '../../../support/debian.ts';
+import { NATS } from '../../../support/servers/server.ts';
+import { BusProgram, CERT, KEY, LEADS, LOGIN, PASSWORD, REFUSED, SECRET, serve, TRUST } from './suite.ts';
 
 const program = new BusProgram(recipesOf('src/docs/transports.md')('new NatsTransport').code);
 

@@ -2,9 +2,9 @@ import { chmodSync, chownSync, copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import pg from 'pg';
 import { describe, expect, test } from 'vitest';
-import { cleanups } from '../../../support/cleanups.js';
-import { hasPostgres, otherThanRoot, startPostgres } from '../../../support/servers/postgres.js';
-import { BusProgram, CERT, KEY, LEADS, LOGIN, PASSWORD, SECRET, TRUST, temporaryDirectory } from './suite.js';
+import { cleanups } from '../../../support/cleanups.ts';
+import { hasPostgres, otherThanRoot, startPostgres } from '../../../support/servers/postgres.ts';
+import { BusProgram, CERT, KEY, LEADS, LOGIN, PASSWORD, SECRET, TRUST, temporaryDirectory } from './suite.ts';
 
 const program = BusProgram.ofExample('pubsub/postgres.ts');
 

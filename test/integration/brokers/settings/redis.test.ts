@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { ROOT, recipesOf } from '../../../docs/documents.js';
-import { isInstalled } from '../../../support/debian.js';
-import { type Program, REDIS } from '../../../support/servers/server.js';
+import { ROOT, recipesOf } from '../../../docs/documents.ts';
+import { isInstalled } from '../../../support/debian.ts';
+import { type Program, REDIS } from '../../../support/servers/server.ts';
 import {
   BusProgram,
   CA,
@@ -16,7 +16,7 @@ import {
   serve,
   TRUST,
   temporaryDirectory,
-} from './suite.js';
+} from './suite.ts';
 
 const hasRedis = await isInstalled('redis-server');
 const guide = new BusProgram(recipesOf('src/docs/transports.md')('new RedisTransport').code);

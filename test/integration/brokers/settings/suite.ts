@@ -3,12 +3,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { expect } from 'vitest';
-import { ROOT } from '../../../docs/documents.js';
-import { cleanups } from '../../../support/cleanups.js';
-import { Run, until } from '../../../support/runs.js';
-import { type Program, Server } from '../../../support/servers/server.js';
-import { makeDirectory } from '../../../support/temp-directory.js';
-import { proxyTo } from '../../../support/transports/proxy.js';
+import { ROOT } from '../../../docs/documents.ts';
+import { cleanups } from '../../../support/cleanups.ts';
+import { Run, until } from '../../../support/runs.ts';
+import { type Program, Server } from '../../../support/servers/server.ts';
+import { makeDirectory } from '../../../support/temp-directory.ts';
+import { proxyTo } from '../../../support/transports/proxy.ts';
 
 /** A part of every password and token, which no encoding changes. */
 export const SECRET = 'hunter2';

@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe } from 'vitest';
-import { findKubernetes, Kubernetes } from '../../../support/servers/kubernetes.js';
-import { connectionFaultSuite, type FaultServer } from './suite.js';
+import { findKubernetes, Kubernetes } from '../../../support/servers/kubernetes.ts';
+import { connectionFaultSuite, type FaultServer } from './suite.ts';
 
 const bin = await findKubernetes();
 

@@ -1,8 +1,8 @@
 import { MongoClient } from 'mongodb';
 import { describe } from 'vitest';
-import { command, findMongo, startMongod } from '../../../support/servers/mongo.js';
-import { makeDirectory } from '../../../support/temp-directory.js';
-import { connectionFaultSuite, type FaultServer } from './suite.js';
+import { command, findMongo, startMongod } from '../../../support/servers/mongo.ts';
+import { makeDirectory } from '../../../support/temp-directory.ts';
+import { connectionFaultSuite, type FaultServer } from './suite.ts';
 
 const bin = await findMongo();
 

@@ -1,6 +1,6 @@
 import { createConnection } from 'mysql2/promise';
-import { type MysqlProduct, startMysql } from '../../../support/servers/mysql.js';
-import type { Backend, FaultServer } from './suite.js';
+import { type MysqlProduct, startMysql } from '../../../support/servers/mysql.ts';
+import type { Backend, FaultServer } from './suite.ts';
 
 async function start(product: MysqlProduct): Promise<FaultServer> {
   const { server, socketPath, sql, end } = await startMysql(product);

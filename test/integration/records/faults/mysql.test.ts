@@ -1,7 +1,7 @@
 import { describe } from 'vitest';
-import { findMysql } from '../../../support/servers/mysql.js';
-import { mysqlBackend } from './mysql-backend.js';
-import { connectionFaultSuite } from './suite.js';
+import { findMysql } from '../../../support/servers/mysql.ts';
+import { mysqlBackend } from './mysql-backend.ts';
+import { connectionFaultSuite } from './suite.ts';
 
 const product = await findMysql();
 

@@ -1,7 +1,7 @@
 import pg from 'pg';
 import { describe } from 'vitest';
-import { hasPostgres, startPostgres } from '../../../support/servers/postgres.js';
-import { connectionFaultSuite, type FaultServer } from './suite.js';
+import { hasPostgres, startPostgres } from '../../../support/servers/postgres.ts';
+import { connectionFaultSuite, type FaultServer } from './suite.ts';
 
 async function start(): Promise<FaultServer> {
   const { url, port, crash, recover, stall, end } = await startPostgres();

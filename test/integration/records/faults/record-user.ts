@@ -2,10 +2,10 @@ import { type DedicatedRecord, Replica, type SharedRecord } from 'raftbeat/repli
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import type { ExpectStatic } from 'vitest';
-import { STEADY_TIMEOUT_MS } from '../../../support/patience.js';
-import { FaultyProxy } from '../../replicas/proxy.js';
-import { createReleasedLease, RELEASED } from '../create.js';
-import { connect, type Records } from '../open.js';
+import { STEADY_TIMEOUT_MS } from '../../../support/patience.ts';
+import { FaultyProxy } from '../../replicas/proxy.ts';
+import { createReleasedLease, RELEASED } from '../create.ts';
+import { connect, type Records } from '../open.ts';
 
 export type Use = 'lease' | 'schedules';
 

@@ -1,7 +1,7 @@
 // Runs a lease and a schedule on the server at the given URL, and stops on SIGTERM without calling exit().
 import { Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
-import { connect } from '../open.js';
+import { connect } from '../open.ts';
 
 const records = connect(process.argv[2] ?? '');
 const name = crypto.randomUUID();

@@ -2,15 +2,15 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, beforeEach, describe, type ExpectStatic, test, vi } from 'vitest';
-import { ConnectionOwner } from '../../../../src/replicas/connections/connection-owner.js';
-import { readDocument } from '../../../docs/documents.js';
-import { cleanups } from '../../../support/cleanups.js';
-import { compiled } from '../../../support/compiled.js';
-import { Run } from '../../../support/runs.js';
-import { FaultyProxy } from '../../replicas/proxy.js';
-import { create } from '../create.js';
-import { connect } from '../open.js';
-import { RecordUser, type Use, type UserOptions } from './record-user.js';
+import { ConnectionOwner } from '../../../../src/replicas/connections/connection-owner.ts';
+import { readDocument } from '../../../docs/documents.ts';
+import { cleanups } from '../../../support/cleanups.ts';
+import { compiled } from '../../../support/compiled.ts';
+import { Run } from '../../../support/runs.ts';
+import { FaultyProxy } from '../../replicas/proxy.ts';
+import { create } from '../create.ts';
+import { connect } from '../open.ts';
+import { RecordUser, type Use, type UserOptions } from './record-user.ts';
 
 export interface FaultServer {
   /** Connects with an ordinary account, which works on both servers. */

@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Run as StoredRun } from '../../../../src/schedule/state/state.js';
-import { compiled } from '../../../support/compiled.js';
-import { PATIENCE_MS } from '../../../support/patience.js';
-import { Run, until } from '../../../support/runs.js';
-import { createReleasedLease } from '../../records/create.js';
-import { connect } from '../../records/open.js';
-import { type Event, RUN_LEASE_MS, type Settings } from './job.js';
+import type { Run as StoredRun } from '../../../../src/schedule/state/state.ts';
+import { compiled } from '../../../support/compiled.ts';
+import { PATIENCE_MS } from '../../../support/patience.ts';
+import { Run, until } from '../../../support/runs.ts';
+import { createReleasedLease } from '../../records/create.ts';
+import { connect } from '../../records/open.ts';
+import { type Event, RUN_LEASE_MS, type Settings } from './job.ts';
 
 const REPLICA = await compiled(new URL('replica.ts', import.meta.url));
 /** Never due during a test. */

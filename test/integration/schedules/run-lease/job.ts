@@ -3,7 +3,7 @@ import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ScheduleContext } from 'raftbeat/schedule';
-import { STEADY_TIMEOUT_MS } from '../../../support/patience.js';
+import { STEADY_TIMEOUT_MS } from '../../../support/patience.ts';
 
 export const LEADER_TIMEOUT_MS = STEADY_TIMEOUT_MS;
 export const RUN_LEASE_MS = 3 * LEADER_TIMEOUT_MS;

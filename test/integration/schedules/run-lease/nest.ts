@@ -6,7 +6,7 @@ import pg from 'pg';
 import { ELECTOR, LeaderCron, RaftbeatModule, WhileLeader } from 'raftbeat/nestjs';
 import { inPostgres, Replica } from 'raftbeat/replicas';
 import { controlSchedule, type ScheduleContext } from 'raftbeat/schedule';
-import { LEADER_TIMEOUT_MS, longJob, report, settings } from './job.js';
+import { LEADER_TIMEOUT_MS, longJob, report, settings } from './job.ts';
 
 const { url, service, cron, runLeaseMs } = settings();
 const pool = new pg.Pool({ connectionString: url });

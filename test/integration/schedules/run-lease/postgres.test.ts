@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, test } from 'vitest';
-import { compiled } from '../../../support/compiled.js';
-import { Previous } from '../../../support/previous-release.js';
-import { hasPostgres, type Postgres, startPostgres } from '../../../support/servers/postgres.js';
-import { Deployment } from './deployment.js';
-import { expectOneUndisturbedAttempt, runLeaseSuite } from './suite.js';
+import { compiled } from '../../../support/compiled.ts';
+import { Previous } from '../../../support/previous-release.ts';
+import { hasPostgres, type Postgres, startPostgres } from '../../../support/servers/postgres.ts';
+import { Deployment } from './deployment.ts';
+import { expectOneUndisturbedAttempt, runLeaseSuite } from './suite.ts';
 
 describe.runIf(await hasPostgres())('with runLeaseMs on PostgreSQL,', () => {
   let postgres: Postgres;

@@ -1,8 +1,8 @@
 // One instance of a service with a poller and a long scheduled job. SIGUSR2 requests a run.
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { connect } from '../../records/open.js';
-import { LEADER_TIMEOUT_MS, longJob, report, settings } from './job.js';
+import { connect } from '../../records/open.ts';
+import { LEADER_TIMEOUT_MS, longJob, report, settings } from './job.ts';
 
 const { url, service, cron, runLeaseMs, release } = settings();
 const released = (folder: string) => release && import(pathToFileURL(join(release, folder, 'index.js')).href);

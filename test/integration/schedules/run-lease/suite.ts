@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ExpectStatic, test } from 'vitest';
-import { PATIENCE_MS } from '../../../support/patience.js';
-import { FaultyProxy } from '../../replicas/proxy.js';
-import { Deployment } from './deployment.js';
-import { FAULT_MS, LEADER_TIMEOUT_MS, RUN_LEASE_MS } from './job.js';
+import { PATIENCE_MS } from '../../../support/patience.ts';
+import { FaultyProxy } from '../../replicas/proxy.ts';
+import { Deployment } from './deployment.ts';
+import { FAULT_MS, LEADER_TIMEOUT_MS, RUN_LEASE_MS } from './job.ts';
 
 interface Database {
   url(): string;

@@ -1,8 +1,8 @@
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import type { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
-import { elected, KINDS } from '../../../support/schedules/service.js';
-import type { World } from '../../../support/virtual/time.js';
+import { elected, KINDS } from '../../../support/schedules/service.ts';
+import type { World } from '../../../support/virtual/time.ts';
 
 /** Due at 10 s of virtual time, and then once an hour. */
 const HOURLY = { name: 'report', cron: '30 13 * * * *' } satisfies ScheduleOptions;

@@ -3,7 +3,7 @@ import pg from 'pg';
 import * as real from 'raftbeat/env';
 import { inPostgres } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
-import { CRON, slowJob } from './job.js';
+import { CRON, slowJob } from './job.ts';
 
 export function fromEnv(options: Parameters<typeof real.fromEnv>[0]) {
   const raft = real.fromEnv(options);

@@ -1,5 +1,5 @@
 import * as real from 'raftbeat/jobs';
-import { CRON, slowJob } from './job.js';
+import { CRON, slowJob } from './job.ts';
 
 export const startJobs: typeof real.startJobs = async (options) => {
   const jobs = await real.startJobs(options);

@@ -1,5 +1,5 @@
 import * as real from 'raftbeat/nestjs';
-import { CRON, slowJob } from './job.js';
+import { CRON, slowJob } from './job.ts';
 
 export * from 'raftbeat/nestjs';
 

@@ -1,5 +1,5 @@
 import * as real from 'raftbeat/schedule';
-import { CRON, slowJob } from './job.js';
+import { CRON, slowJob } from './job.ts';
 
 export * from 'raftbeat/schedule';
 

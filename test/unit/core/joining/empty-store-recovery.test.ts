@@ -13,8 +13,8 @@ import {
   LATENCY,
   peer,
   TIMING,
-} from '../../../support/core/cluster.js';
-import { beat, candidate, leaderOf, startNode, thrownBy } from '../../../support/core/helpers.js';
+} from '../../../support/core/cluster.ts';
+import { beat, candidate, leaderOf, startNode, thrownBy } from '../../../support/core/helpers.ts';
 
 describe('when a node starts with an empty store,', () => {
   test('it rejects vote requests, heartbeats and transfers until it has recovered', () => {

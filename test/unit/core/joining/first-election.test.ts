@@ -1,8 +1,8 @@
 import { type PeerReply, RaftCore, type RaftCoreOptions, RaftPeerSet, Registry } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { joinPhase } from '../../../../src/core/joining/joining.js';
-import { A, B, C, D, E, L, peer, TIMING } from '../../../support/core/cluster.js';
-import { beat, candidate } from '../../../support/core/helpers.js';
+import { joinPhase } from '../../../../src/core/joining/joining.ts';
+import { A, B, C, D, E, L, peer, TIMING } from '../../../support/core/cluster.ts';
+import { beat, candidate } from '../../../support/core/helpers.ts';
 
 const TRIP = TIMING.requestTimeoutMs;
 const ID = 2 ** 46;

@@ -1,9 +1,9 @@
 import { RaftCore, RaftPeerSet, Registry, type StoredState } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { encodeMembers, MEMBERS_KEY, type StoredMember } from '../../../../src/core/registry/members.js';
-import { A, B, C, L, peer, TIMING } from '../../../support/core/cluster.js';
-import { beat, candidate, leaderOf, thrownBy } from '../../../support/core/helpers.js';
-import { put, rev } from '../../../support/core/registry.js';
+import { encodeMembers, MEMBERS_KEY, type StoredMember } from '../../../../src/core/registry/members.ts';
+import { A, B, C, L, peer, TIMING } from '../../../support/core/cluster.ts';
+import { beat, candidate, leaderOf, thrownBy } from '../../../support/core/helpers.ts';
+import { put, rev } from '../../../support/core/registry.ts';
 
 const voter = (ip: string): StoredMember => ({ ip, priority: 1, observer: false });
 

@@ -1,8 +1,8 @@
 import { type PeerReply, RaftPeerSet } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { Rejoin } from '../../../../src/core/joining/rejoin.js';
-import { resolveTiming } from '../../../../src/core/timing.js';
-import { A, B, C, D, L, peer, TIMING } from '../../../support/core/cluster.js';
+import { Rejoin } from '../../../../src/core/joining/rejoin.ts';
+import { resolveTiming } from '../../../../src/core/timing.ts';
+import { A, B, C, D, L, peer, TIMING } from '../../../support/core/cluster.ts';
 
 function recovering(rules = {}, observer = false) {
   const peers = new RaftPeerSet({ local: A, members: [{ ip: A, observer }, B, C] });

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { SoleFounder } from '../../../../src/core/joining/sole-founder.js';
-import type { StoredMember } from '../../../../src/core/registry/members.js';
-import { A, B, C } from '../../../support/core/cluster.js';
-import { beat, thrownBy } from '../../../support/core/helpers.js';
-import { disk, holding, RegistryFixture, rev } from '../../../support/core/registry.js';
+import { SoleFounder } from '../../../../src/core/joining/sole-founder.ts';
+import type { StoredMember } from '../../../../src/core/registry/members.ts';
+import { A, B, C } from '../../../support/core/cluster.ts';
+import { beat, thrownBy } from '../../../support/core/helpers.ts';
+import { disk, holding, RegistryFixture, rev } from '../../../support/core/registry.ts';
 
 const voter = (ip: string, founder?: number): StoredMember => ({
   ip,

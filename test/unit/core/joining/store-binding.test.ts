@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { ORIGINAL_STORE, StoreBinding } from '../../../../src/core/joining/store-binding.js';
-import { NO_DATA } from '../../../../src/core/registry/datum.js';
-import { Datums } from '../../../../src/core/registry/datums.js';
+import { ORIGINAL_STORE, StoreBinding } from '../../../../src/core/joining/store-binding.ts';
+import { NO_DATA } from '../../../../src/core/registry/datum.ts';
+import { Datums } from '../../../../src/core/registry/datums.ts';
 
 const [A, B] = ['a:1', 'b:1'];
 const voter = (ip: string, binding = {}) => ({ ip, priority: 1, observer: false, ...binding });

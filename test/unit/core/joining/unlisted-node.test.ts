@@ -1,9 +1,9 @@
 import { RaftCore, RaftPeerSet, Registry } from 'raftbeat';
 import { expect, test } from 'vitest';
-import type { BeatReply } from '../../../../src/core/messages.js';
-import { encodeMembers, MEMBERS_KEY } from '../../../../src/core/registry/members.js';
-import type { BeatData } from '../../../../src/core/registry/messages.js';
-import type { Revision } from '../../../../src/core/revision.js';
+import type { BeatReply } from '../../../../src/core/messages.ts';
+import { encodeMembers, MEMBERS_KEY } from '../../../../src/core/registry/members.ts';
+import type { BeatData } from '../../../../src/core/registry/messages.ts';
+import type { Revision } from '../../../../src/core/revision.ts';
 
 const WITHOUT_C = { term: 1, seq: 1 };
 const MIDWAY = { term: 1, seq: 2 };

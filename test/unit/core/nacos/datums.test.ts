@@ -1,7 +1,7 @@
 import { type NacosDatums, type Output, RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, type CoreNode, IN_USE, L, peer } from '../../../support/core/cluster.js';
-import { beat, leaderOf, requests, startNode, thrownBy } from '../../../support/core/helpers.js';
+import { A, B, C, type CoreNode, IN_USE, L, peer } from '../../../support/core/cluster.ts';
+import { beat, leaderOf, requests, startNode, thrownBy } from '../../../support/core/helpers.ts';
 
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 const LIST = 'com.alibaba.nacos.naming.iplist.public##G@@a';

@@ -1,7 +1,7 @@
 import { type PeerState, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, type CoreNode, H, IN_USE, L, peer, TIMING } from '../../../support/core/cluster.js';
-import { beat, candidate, leaderOf, requests, startNode, thrownBy } from '../../../support/core/helpers.js';
+import { A, B, C, type CoreNode, H, IN_USE, L, peer, TIMING } from '../../../support/core/cluster.ts';
+import { beat, candidate, leaderOf, requests, startNode, thrownBy } from '../../../support/core/helpers.ts';
 
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 

@@ -9,7 +9,7 @@ import {
   isPersistentKey,
   isServiceMetaKey,
   keyToRemove,
-} from '../../../../src/core/nacos/keys.js';
+} from '../../../../src/core/nacos/keys.ts';
 
 const META = 'com.alibaba.nacos.naming.domains.meta.';
 const LIST = 'com.alibaba.nacos.naming.iplist.';

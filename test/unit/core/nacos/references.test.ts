@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { checkPublish } from '../../../../src/core/nacos/values.js';
-import { thrownBy } from '../../../support/core/helpers.js';
+import { checkPublish } from '../../../../src/core/nacos/values.ts';
+import { thrownBy } from '../../../support/core/helpers.ts';
 
 const SERVICE = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 const LIST = 'com.alibaba.nacos.naming.iplist.public##G@@a';

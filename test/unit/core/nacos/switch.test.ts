@@ -1,7 +1,7 @@
 import type { NacosDatum, NacosDatums } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { B, IN_USE } from '../../../support/core/cluster.js';
-import { leaderOf, startNode } from '../../../support/core/helpers.js';
+import { B, IN_USE } from '../../../support/core/cluster.ts';
+import { leaderOf, startNode } from '../../../support/core/helpers.ts';
 
 const PREFIX = 'com.alibaba.nacos.naming.domains.';
 const SWITCHES = 'meta.00-00---000-NACOS_SWITCH_DOMAIN-000---00-00';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L, peer } from '../../../support/core/cluster.js';
-import { thrownBy } from '../../../support/core/helpers.js';
+import { A, B, C, L, peer } from '../../../support/core/cluster.ts';
+import { thrownBy } from '../../../support/core/helpers.ts';
 import {
   batch,
   contents,
@@ -9,7 +9,7 @@ import {
   put,
   RegistryFixture,
   rev,
-} from '../../../support/core/registry.js';
+} from '../../../support/core/registry.ts';
 
 /**
  * Returns a follower that has committed up to revision 1/2, and holds the uncommitted batches 1/3 and 1/4.

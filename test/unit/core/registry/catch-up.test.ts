@@ -1,9 +1,9 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { MEMBERS_KEY } from '../../../../src/core/registry/members.js';
-import type { KeysReply, ListedKey } from '../../../../src/core/registry/messages.js';
-import { A, B, C, CoreCluster, H, L, peer } from '../../../support/core/cluster.js';
-import { thrownBy } from '../../../support/core/helpers.js';
+import { MEMBERS_KEY } from '../../../../src/core/registry/members.ts';
+import type { KeysReply, ListedKey } from '../../../../src/core/registry/messages.ts';
+import { A, B, C, CoreCluster, H, L, peer } from '../../../support/core/cluster.ts';
+import { thrownBy } from '../../../support/core/helpers.ts';
 import {
   batch,
   contents,
@@ -18,8 +18,8 @@ import {
   SMALL,
   show,
   tailOf,
-} from '../../../support/core/registry.js';
-import { slowTest } from '../../../support/sweeps.js';
+} from '../../../support/core/registry.ts';
+import { slowTest } from '../../../support/sweeps.ts';
 
 const KEEP_LITTLE = { ...LIMITS, maxHistorySize: 1_000 };
 

@@ -1,9 +1,9 @@
 import { RaftError } from 'raftbeat';
 import type { RegistryOperation } from 'raftbeat/testing';
-import type { Base } from '../../../../src/core/registry/datum.js';
-import { REGISTRY_LIMITS } from '../../../../src/core/registry/limits.js';
-import { CoreCluster, type CoreNode, L } from '../../../support/core/cluster.js';
-import type { Result } from '../../../support/core/core-with-disk.js';
+import type { Base } from '../../../../src/core/registry/datum.ts';
+import { REGISTRY_LIMITS } from '../../../../src/core/registry/limits.ts';
+import { CoreCluster, type CoreNode, L } from '../../../support/core/cluster.ts';
+import type { Result } from '../../../support/core/core-with-disk.ts';
 
 /** Small limits, so that catch-ups and a full log are frequent. */
 const LIMITS = { ...REGISTRY_LIMITS, maxHistorySize: 800, maxMessageSize: 400, maxTailSize: 3_000 };

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, CoreCluster, D, E, H, L } from '../../../support/core/cluster.js';
+import { A, B, C, CoreCluster, D, E, H, L } from '../../../support/core/cluster.ts';
 import {
   batch,
   contents,
@@ -11,7 +11,7 @@ import {
   SMALL,
   show,
   tailOf,
-} from '../../../support/core/registry.js';
+} from '../../../support/core/registry.ts';
 
 const FIVE = [A, B, C, D, E];
 

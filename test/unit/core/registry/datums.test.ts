@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { accept } from '../../../../src/core/registry/acceptance.js';
-import { type Datums, sizeOf } from '../../../../src/core/registry/datums.js';
-import { MEMBERS_KEY } from '../../../../src/core/registry/members.js';
-import { thrownBy } from '../../../support/core/helpers.js';
-import { batch, drop, empties, holding, put, rev, seqs, show } from '../../../support/core/registry.js';
+import { accept } from '../../../../src/core/registry/acceptance.ts';
+import { type Datums, sizeOf } from '../../../../src/core/registry/datums.ts';
+import { MEMBERS_KEY } from '../../../../src/core/registry/members.ts';
+import { thrownBy } from '../../../support/core/helpers.ts';
+import { batch, drop, empties, holding, put, rev, seqs, show } from '../../../support/core/registry.ts';
 
 function tailOf(datums: Datums): string {
   const tail = datums.after(datums.base.seq, Number.POSITIVE_INFINITY);

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import type { AnswerOutput } from '../../../../src/core/outputs.js';
-import { Forwards } from '../../../../src/core/registry/forwards.js';
-import { formatResult } from '../../../support/core/registry.js';
-import { slowTest } from '../../../support/sweeps.js';
+import type { AnswerOutput } from '../../../../src/core/outputs.ts';
+import { Forwards } from '../../../../src/core/registry/forwards.ts';
+import { formatResult } from '../../../support/core/registry.ts';
+import { slowTest } from '../../../support/sweeps.ts';
 
 /** The capacity of the outcome cache. */
 const MANY = 10_000;

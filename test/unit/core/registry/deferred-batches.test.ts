@@ -1,7 +1,7 @@
 import { RaftError, type RaftErrorCode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { B, C } from '../../../support/core/cluster.js';
-import { ABC, RegistryFixture } from '../../../support/core/registry.js';
+import { B, C } from '../../../support/core/cluster.ts';
+import { ABC, RegistryFixture } from '../../../support/core/registry.ts';
 
 /** Returns a leader that has just committed, and whose last `failures` messages to C were `UNREACHABLE`. */
 function leader(failures = 10, members = ABC) {

@@ -1,8 +1,8 @@
 import { RaftCore, RaftPeerSet, Registry } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { encodeMembers, MEMBERS_KEY } from '../../../../src/core/registry/members.js';
-import { A, IN_USE } from '../../../support/core/cluster.js';
-import { rev } from '../../../support/core/registry.js';
+import { encodeMembers, MEMBERS_KEY } from '../../../../src/core/registry/members.ts';
+import { A, IN_USE } from '../../../support/core/cluster.ts';
+import { rev } from '../../../support/core/registry.ts';
 
 const MEMBERS = [{ ip: A, priority: 1, observer: false }];
 

@@ -1,7 +1,7 @@
 import { RaftError, type RaftErrorCode, type VoteReply } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, CoreCluster, H, L, peer } from '../../../support/core/cluster.js';
-import { disk, LIMITS, rev } from '../../../support/core/registry.js';
+import { A, B, C, CoreCluster, H, L, peer } from '../../../support/core/cluster.ts';
+import { disk, LIMITS, rev } from '../../../support/core/registry.ts';
 
 /** Starts node A alone, at `term`. The test supplies the messages of nodes B and C. */
 function alone(priorities: readonly number[], term = 2) {

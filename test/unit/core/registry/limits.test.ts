@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { validateWrite } from '../../../../src/core/registry/limits.js';
-import { batch, drop, holding, LIMITS, put, rev } from '../../../support/core/registry.js';
+import { validateWrite } from '../../../../src/core/registry/limits.ts';
+import { batch, drop, holding, LIMITS, put, rev } from '../../../support/core/registry.ts';
 
 /**
  * Returns the size that the registry counts for a one-character key with a JSON value of `length` characters.

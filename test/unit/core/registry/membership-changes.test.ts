@@ -1,15 +1,15 @@
 import { describe, expect, test } from 'vitest';
-import { RaftError } from '../../../../src/core/errors.js';
+import { RaftError } from '../../../../src/core/errors.ts';
 import {
   changeMembers,
   decodeMembers,
   encodeMembers,
   type MemberChange,
   type StoredMember,
-} from '../../../../src/core/registry/members.js';
-import { A, B, C, D, H, L, LEASE, peer } from '../../../support/core/cluster.js';
-import { beat, candidate, leaderOf, thrownBy } from '../../../support/core/helpers.js';
-import { ABC, disk, RegistryFixture, rev } from '../../../support/core/registry.js';
+} from '../../../../src/core/registry/members.ts';
+import { A, B, C, D, H, L, LEASE, peer } from '../../../support/core/cluster.ts';
+import { beat, candidate, leaderOf, thrownBy } from '../../../support/core/helpers.ts';
+import { ABC, disk, RegistryFixture, rev } from '../../../support/core/registry.ts';
 
 const voter = (ip: string): StoredMember => ({ ip, priority: 1, observer: false });
 const observer = (ip: string): StoredMember => ({ ip, priority: 1, observer: true });

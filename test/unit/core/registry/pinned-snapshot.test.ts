@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { sizeOf } from '../../../../src/core/registry/datums.js';
-import { PinnedBase } from '../../../../src/core/registry/pinned-base.js';
-import { thrownBy } from '../../../support/core/helpers.js';
-import { batch, empties, holding, put, rev } from '../../../support/core/registry.js';
+import { sizeOf } from '../../../../src/core/registry/datums.ts';
+import { PinnedBase } from '../../../../src/core/registry/pinned-base.ts';
+import { thrownBy } from '../../../support/core/helpers.ts';
+import { batch, empties, holding, put, rev } from '../../../support/core/registry.ts';
 
 describe('a pinned snapshot', () => {
   const IDLE = 100;

@@ -1,16 +1,16 @@
 import { describe, expect, test } from 'vitest';
-import { NO_DATA } from '../../../../src/core/registry/datum.js';
+import { NO_DATA } from '../../../../src/core/registry/datum.ts';
 import {
   decodeMembers,
   encodeMembers,
   MEMBERS_KEY,
   type MemberChange,
-} from '../../../../src/core/registry/members.js';
-import { NO_REVISION } from '../../../../src/core/revision.js';
-import { recover } from '../../../../src/runtime/store/recovery.js';
-import type { Stored } from '../../../../src/runtime/store/store.js';
-import { A, B, C, CoreCluster, D, E, H, IN_USE, L } from '../../../support/core/cluster.js';
-import { ABC, contents, datumsOf, formatResult, LIMITS } from '../../../support/core/registry.js';
+} from '../../../../src/core/registry/members.ts';
+import { NO_REVISION } from '../../../../src/core/revision.ts';
+import { recover } from '../../../../src/runtime/store/recovery.ts';
+import type { Stored } from '../../../../src/runtime/store/store.ts';
+import { A, B, C, CoreCluster, D, E, H, IN_USE, L } from '../../../support/core/cluster.ts';
+import { ABC, contents, datumsOf, formatResult, LIMITS } from '../../../support/core/registry.ts';
 
 const ABCDE = [A, B, C, D, E];
 /** The wall-clock time of the recovery. */

@@ -1,8 +1,8 @@
 import { checkLinearizable, type RegistryOperation } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, D, E } from '../../../support/core/cluster.js';
-import { sweepOr } from '../../../support/sweeps.js';
-import { Chaos } from './chaos.js';
+import { A, B, C, D, E } from '../../../support/core/cluster.ts';
+import { sweepOr } from '../../../support/sweeps.ts';
+import { Chaos } from './chaos.ts';
 
 /**
  * For a longer search, set the environment variable `SEEDS` to the number of seeds, and `SEED` to the first

@@ -1,7 +1,7 @@
 import type { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, CoreCluster, H, L, LEASE } from '../../../support/core/cluster.js';
-import { thrownBy } from '../../../support/core/helpers.js';
+import { A, B, C, CoreCluster, H, L, LEASE } from '../../../support/core/cluster.ts';
+import { thrownBy } from '../../../support/core/helpers.ts';
 import {
   batch,
   contents,
@@ -10,7 +10,7 @@ import {
   LIMITS,
   put,
   RegistryFixture,
-} from '../../../support/core/registry.js';
+} from '../../../support/core/registry.ts';
 
 describe('a linearizable read', () => {
   test('runs only on the leader', () => {

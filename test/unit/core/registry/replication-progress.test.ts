@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { Replication } from '../../../../src/core/registry/replication.js';
-import { A, B, CoreCluster, L } from '../../../support/core/cluster.js';
-import { batch, holding, LIMITS, rev, seqs, show } from '../../../support/core/registry.js';
+import { Replication } from '../../../../src/core/registry/replication.ts';
+import { A, B, CoreCluster, L } from '../../../support/core/cluster.ts';
+import { batch, holding, LIMITS, rev, seqs, show } from '../../../support/core/registry.ts';
 
 describe('when the leader tracks replication progress', () => {
   const answer = (match: string, fields = {}) => ({

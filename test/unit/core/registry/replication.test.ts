@@ -1,6 +1,6 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, CoreCluster, H, L } from '../../../support/core/cluster.js';
+import { A, B, C, CoreCluster, H, L } from '../../../support/core/cluster.ts';
 import {
   batch,
   contents,
@@ -12,7 +12,7 @@ import {
   SMALL,
   show,
   tailOf,
-} from '../../../support/core/registry.js';
+} from '../../../support/core/registry.ts';
 
 /**
  * Returns a leader in term 2 that inherited batches 1/1 to 1/5, and whose own batch 2/6 is unacknowledged.

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, CoreCluster, CoreNode, H, IN_USE, L } from '../../../support/core/cluster.js';
-import { contents, formatBatches, LIMITS, RegistryFixture } from '../../../support/core/registry.js';
+import { A, B, C, CoreCluster, CoreNode, H, IN_USE, L } from '../../../support/core/cluster.ts';
+import { contents, formatBatches, LIMITS, RegistryFixture } from '../../../support/core/registry.ts';
 
 function quiet(): CoreCluster {
   const cluster = new CoreCluster([A, B, C], { registry: LIMITS });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Op } from '../../../../src/core/registry/datum.js';
-import { Datums } from '../../../../src/core/registry/datums.js';
+import type { Op } from '../../../../src/core/registry/datum.ts';
+import { Datums } from '../../../../src/core/registry/datums.ts';
 
 /** Appends each operation as a separate batch, and applies that batch to the key-value data. */
 function apply(datums: Datums, ...ops: readonly Op[]): void {

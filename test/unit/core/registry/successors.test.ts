@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { allowedSuccessors, electableVoters, preferredSuccessors } from '../../../../src/core/successors.js';
-import { A, B, C, peer } from '../../../support/core/cluster.js';
-import { RegistryFixture } from '../../../support/core/registry.js';
+import { allowedSuccessors, electableVoters, preferredSuccessors } from '../../../../src/core/successors.ts';
+import { A, B, C, peer } from '../../../support/core/cluster.ts';
+import { RegistryFixture } from '../../../support/core/registry.ts';
 
 test.each([
   ['the successor is the voter with the whole log', {}, B],

@@ -1,8 +1,8 @@
 import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { Replication } from '../../../../src/core/registry/replication.js';
-import { B, C } from '../../../support/core/cluster.js';
-import { batch, holding, LIMITS, RegistryFixture, rev, seqs } from '../../../support/core/registry.js';
+import { Replication } from '../../../../src/core/registry/replication.ts';
+import { B, C } from '../../../support/core/cluster.ts';
+import { batch, holding, LIMITS, RegistryFixture, rev, seqs } from '../../../support/core/registry.ts';
 
 const TIMING = { heartbeatMs: 100, requestTimeoutMs: 30 };
 const BACKLOG = ['b: 2,3,4'];

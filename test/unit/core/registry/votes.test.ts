@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { A, B, C, CoreCluster, H, L, peer } from '../../../support/core/cluster.js';
-import { contents, disk, LIMITS, RegistryFixture, rev } from '../../../support/core/registry.js';
+import { A, B, C, CoreCluster, H, L, peer } from '../../../support/core/cluster.ts';
+import { contents, disk, LIMITS, RegistryFixture, rev } from '../../../support/core/registry.ts';
 
 function asked(last: string, preVote: boolean, tail = '1/1 2/2'): boolean {
   const fixture = new RegistryFixture({ stored: disk(2, tail) });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { wireSizeOf } from '../../../../src/core/registry/datums.js';
-import { A, B, C, CoreCluster, H, L } from '../../../support/core/cluster.js';
-import { thrownBy } from '../../../support/core/helpers.js';
+import { wireSizeOf } from '../../../../src/core/registry/datums.ts';
+import { A, B, C, CoreCluster, H, L } from '../../../support/core/cluster.ts';
+import { thrownBy } from '../../../support/core/helpers.ts';
 import {
   batch,
   contents,
@@ -12,8 +12,8 @@ import {
   RegistryFixture,
   show,
   tailOf,
-} from '../../../support/core/registry.js';
-import { slowTest } from '../../../support/sweeps.js';
+} from '../../../support/core/registry.ts';
+import { slowTest } from '../../../support/sweeps.ts';
 
 /** Returns a leader of term 2 whose first batch is committed. */
 function leader(options: ConstructorParameters<typeof RegistryFixture>[0] = {}): RegistryFixture {

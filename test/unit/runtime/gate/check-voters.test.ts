@@ -2,13 +2,13 @@ import { checkVoters, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { inMemory, Replica } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
-import { SimRandom } from '../../../../src/testing/sim/random.js';
-import { A, B, C, H, L } from '../../../support/constants.js';
-import { sweep } from '../../../support/sweeps.js';
-import { HostCluster } from '../../../support/virtual/host-cluster.js';
-import { LOSE } from '../../../support/virtual/network.js';
-import { electedCluster, NodeCluster, registryCluster } from '../../../support/virtual/node-cluster.js';
-import { KINDS, ledByA, PASSED } from './kit.js';
+import { SimRandom } from '../../../../src/testing/sim/random.ts';
+import { A, B, C, H, L } from '../../../support/constants.ts';
+import { sweep } from '../../../support/sweeps.ts';
+import { HostCluster } from '../../../support/virtual/host-cluster.ts';
+import { LOSE } from '../../../support/virtual/network.ts';
+import { electedCluster, NodeCluster, registryCluster } from '../../../support/virtual/node-cluster.ts';
+import { KINDS, ledByA, PASSED } from './kit.ts';
 
 const stopped = (ip: string) => ({ ok: false, problems: [`${ip} is not running`] });
 

@@ -1,7 +1,7 @@
 import { checkVoters, type Member } from 'raftbeat';
-import { A, B, C, L } from '../../../support/constants.js';
-import { HostCluster } from '../../../support/virtual/host-cluster.js';
-import { NodeCluster, smallNumbers } from '../../../support/virtual/node-cluster.js';
+import { A, B, C, L } from '../../../support/constants.ts';
+import { HostCluster } from '../../../support/virtual/host-cluster.ts';
+import { NodeCluster, smallNumbers } from '../../../support/virtual/node-cluster.ts';
 
 export const KINDS = ['nodes', 'hosts'] as const;
 

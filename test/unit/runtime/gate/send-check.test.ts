@@ -1,10 +1,10 @@
 import { checkVoters } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { SimRandom } from '../../../../src/testing/sim/random.js';
-import { A, B, C, H, L } from '../../../support/constants.js';
-import { LOSE } from '../../../support/virtual/network.js';
-import { electedCluster, NodeCluster, smallNumbers } from '../../../support/virtual/node-cluster.js';
-import { KINDS, ledByA, PASSED } from './kit.js';
+import { SimRandom } from '../../../../src/testing/sim/random.ts';
+import { A, B, C, H, L } from '../../../support/constants.ts';
+import { LOSE } from '../../../support/virtual/network.ts';
+import { electedCluster, NodeCluster, smallNumbers } from '../../../support/virtual/node-cluster.ts';
+import { KINDS, ledByA, PASSED } from './kit.ts';
 
 const [D, E] = ['d:1', 'e:1'];
 const CAUSE = 'no route to mqtt://***@broker';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { findingOf } from '../../../../src/runtime/gate/agreement.js';
-import { judgeVoters } from '../../../../src/runtime/gate/verdict.js';
-import { A, B, C, L } from '../../../support/constants.js';
-import { KINDS, ledByA } from './kit.js';
+import { findingOf } from '../../../../src/runtime/gate/agreement.ts';
+import { judgeVoters } from '../../../../src/runtime/gate/verdict.ts';
+import { A, B, C, L } from '../../../support/constants.ts';
+import { KINDS, ledByA } from './kit.ts';
 
 test.each(KINDS)('on %s, only the strict gate counts a failed call', async (kind) => {
   const { world, network, restart, breakCalls } = await ledByA(kind);

@@ -1,12 +1,12 @@
 import type { RaftNode, RaftWarning } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { lostFromExchange, lostFromRequest } from '../../../../src/runtime/health/lost-fields.js';
-import { A, B, C, H, L } from '../../../support/constants.js';
-import { candidate, leaderOf } from '../../../support/core/helpers.js';
-import { sweep, sweepOr } from '../../../support/sweeps.js';
-import { HostCluster } from '../../../support/virtual/host-cluster.js';
-import { LOSE } from '../../../support/virtual/network.js';
-import { NodeCluster, registryCluster, smallNumbers } from '../../../support/virtual/node-cluster.js';
+import { lostFromExchange, lostFromRequest } from '../../../../src/runtime/health/lost-fields.ts';
+import { A, B, C, H, L } from '../../../support/constants.ts';
+import { candidate, leaderOf } from '../../../support/core/helpers.ts';
+import { sweep, sweepOr } from '../../../support/sweeps.ts';
+import { HostCluster } from '../../../support/virtual/host-cluster.ts';
+import { LOSE } from '../../../support/virtual/network.ts';
+import { NodeCluster, registryCluster, smallNumbers } from '../../../support/virtual/node-cluster.ts';
 
 type Damage = (message: unknown) => unknown;
 

@@ -1,8 +1,8 @@
 import type { RaftError, RaftRequest } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { DuplicateIdDetector } from '../../../../src/runtime/health/duplicate-id.js';
-import { settle } from '../../../support/promises.js';
-import { World } from '../../../support/virtual/time.js';
+import { DuplicateIdDetector } from '../../../../src/runtime/health/duplicate-id.ts';
+import { settle } from '../../../support/promises.ts';
+import { World } from '../../../support/virtual/time.ts';
 
 type Probe = Extract<RaftRequest, { readonly type: 'peer' }>;
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { resolveTiming } from '../../../../src/core/timing.js';
-import { EventLoopMonitor } from '../../../../src/runtime/health/event-loop.js';
+import { resolveTiming } from '../../../../src/core/timing.ts';
+import { EventLoopMonitor } from '../../../../src/runtime/health/event-loop.ts';
 
 /** Returns a monitor on a fake event loop, in which the test sets the duration of each iteration. */
 function setUp(leaderTimeoutMs: number) {

@@ -1,17 +1,17 @@
 import type { RaftErrorCode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { HealthInput } from '../../../../src/runtime/health/cluster-view.js';
-import { healthOf } from '../../../../src/runtime/health/health.js';
-import type { MemberStatus } from '../../../../src/runtime/health/member-status.js';
-import type { JobFault } from '../../../../src/wire/metrics-reply.js';
-import { A, B, C, L } from '../../../support/constants.js';
-import { forbidUnhandledRejections } from '../../../support/promises.js';
+import type { HealthInput } from '../../../../src/runtime/health/cluster-view.ts';
+import { healthOf } from '../../../../src/runtime/health/health.ts';
+import type { MemberStatus } from '../../../../src/runtime/health/member-status.ts';
+import type { JobFault } from '../../../../src/wire/metrics-reply.ts';
+import { A, B, C, L } from '../../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../../support/promises.ts';
 import {
   NodeCluster,
   type NodeClusterOptions,
   type Peer,
   smallNumbers,
-} from '../../../support/virtual/node-cluster.js';
+} from '../../../support/virtual/node-cluster.ts';
 
 forbidUnhandledRejections();
 

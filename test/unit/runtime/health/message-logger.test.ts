@@ -4,7 +4,7 @@ import { RaftHost } from 'raftbeat/host';
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { cleanups } from '../../../support/cleanups.js';
+import { cleanups } from '../../../support/cleanups.ts';
 
 /** Returns a NestJS logger, and the calls that reach the application's logging service. */
 function nestLogger() {

@@ -1,10 +1,10 @@
 import type { RaftWarning } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { resolveTiming } from '../../../../src/core/timing.js';
-import { HealthMonitor, type Monitored } from '../../../../src/runtime/health/monitor.js';
-import { A, B, C, L, TIMING } from '../../../support/constants.js';
-import { leaderOf } from '../../../support/core/helpers.js';
-import { World } from '../../../support/virtual/time.js';
+import { resolveTiming } from '../../../../src/core/timing.ts';
+import { HealthMonitor, type Monitored } from '../../../../src/runtime/health/monitor.ts';
+import { A, B, C, L, TIMING } from '../../../support/constants.ts';
+import { leaderOf } from '../../../support/core/helpers.ts';
+import { World } from '../../../support/virtual/time.ts';
 
 const voter = (ip: string) => ({ ip, priority: 1, observer: false });
 const observer = (ip: string) => ({ ...voter(ip), observer: true });

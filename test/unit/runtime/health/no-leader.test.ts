@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { NoLeaderWatch } from '../../../../src/runtime/health/no-leader.js';
-import { L } from '../../../support/constants.js';
-import { World } from '../../../support/virtual/time.js';
+import { NoLeaderWatch } from '../../../../src/runtime/health/no-leader.ts';
+import { L } from '../../../support/constants.ts';
+import { World } from '../../../support/virtual/time.ts';
 
 /** Returns a watch, and the times of its warnings in election timeouts. */
 function setUp(timeoutMs = L) {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { resolveTiming } from '../../../../src/core/timing.js';
-import { PeerPoller } from '../../../../src/runtime/health/peer-poller.js';
-import { B, L, TIMING } from '../../../support/constants.js';
-import { World } from '../../../support/virtual/time.js';
+import { resolveTiming } from '../../../../src/core/timing.ts';
+import { PeerPoller } from '../../../../src/runtime/health/peer-poller.ts';
+import { B, L, TIMING } from '../../../support/constants.ts';
+import { World } from '../../../support/virtual/time.ts';
 
 function setUp(request: () => Promise<unknown>) {
   const world = new World();

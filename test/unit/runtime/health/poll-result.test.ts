@@ -1,8 +1,8 @@
 import type { RaftErrorCode } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { describeMissing, type MemberStatus } from '../../../../src/runtime/health/member-status.js';
-import { withPollResult } from '../../../../src/runtime/health/poll-result.js';
-import { decodeVotingStatus } from '../../../../src/wire/voting-status.js';
+import { describeMissing, type MemberStatus } from '../../../../src/runtime/health/member-status.ts';
+import { withPollResult } from '../../../../src/runtime/health/poll-result.ts';
+import { decodeVotingStatus } from '../../../../src/wire/voting-status.ts';
 
 const member = (ip: string) => ({ ip, priority: 1, observer: false });
 const statusOf = (ip: string): MemberStatus => ({ ...member(ip), silentMs: 0, problem: null, noVote: null });

@@ -9,14 +9,14 @@ import {
 } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import type { RuntimeOptions } from '../../../../src/runtime/options/options.js';
-import { A, B, C, H, L, LEASE, TIMING } from '../../../support/constants.js';
-import { forbidUnhandledRejections } from '../../../support/promises.js';
-import { slowTest } from '../../../support/sweeps.js';
-import { HostCluster, namesOf } from '../../../support/virtual/host-cluster.js';
-import { Network, TestTransport } from '../../../support/virtual/network.js';
-import { smallNumbers } from '../../../support/virtual/node-cluster.js';
-import { World } from '../../../support/virtual/time.js';
+import type { RuntimeOptions } from '../../../../src/runtime/options/options.ts';
+import { A, B, C, H, L, LEASE, TIMING } from '../../../support/constants.ts';
+import { forbidUnhandledRejections } from '../../../support/promises.ts';
+import { slowTest } from '../../../support/sweeps.ts';
+import { HostCluster, namesOf } from '../../../support/virtual/host-cluster.ts';
+import { Network, TestTransport } from '../../../support/virtual/network.ts';
+import { smallNumbers } from '../../../support/virtual/node-cluster.ts';
+import { World } from '../../../support/virtual/time.ts';
 
 forbidUnhandledRejections();
 afterEach(() => {

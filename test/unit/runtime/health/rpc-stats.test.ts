@@ -1,8 +1,8 @@
 import { RaftError, type Transport } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { RpcClient } from '../../../../src/runtime/driving/rpc-client.js';
-import { RpcStats } from '../../../../src/runtime/reporting/rpc-stats.js';
-import { VirtualProcess } from '../../../support/virtual/time.js';
+import { RpcClient } from '../../../../src/runtime/driving/rpc-client.ts';
+import { RpcStats } from '../../../../src/runtime/reporting/rpc-stats.ts';
+import { VirtualProcess } from '../../../support/virtual/time.ts';
 
 test('RpcStats excludes vote requests from the measured round-trip time', () => {
   const traffic = new RpcStats();

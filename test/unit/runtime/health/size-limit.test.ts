@@ -1,11 +1,11 @@
 import { RaftError, type RaftNode } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import { RpcClient } from '../../../../src/runtime/driving/rpc-client.js';
-import { A, B, C, L } from '../../../support/constants.js';
-import { HostCluster } from '../../../support/virtual/host-cluster.js';
-import { LOSE, type Treatment } from '../../../support/virtual/network.js';
-import { NodeCluster } from '../../../support/virtual/node-cluster.js';
-import { World } from '../../../support/virtual/time.js';
+import { RpcClient } from '../../../../src/runtime/driving/rpc-client.ts';
+import { A, B, C, L } from '../../../support/constants.ts';
+import { HostCluster } from '../../../support/virtual/host-cluster.ts';
+import { LOSE, type Treatment } from '../../../support/virtual/network.ts';
+import { NodeCluster } from '../../../support/virtual/node-cluster.ts';
+import { World } from '../../../support/virtual/time.ts';
 
 /** Makes the transports look like custom ones, and returns the list of `BAD_MESSAGE` warnings. */
 function watch(cluster: NodeCluster | HostCluster): string[] {

@@ -4,10 +4,10 @@ import { RaftHost } from 'raftbeat/host';
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { systemClock } from '../../../../src/runtime/clock.js';
-import { cleanups } from '../../../support/cleanups.js';
-import { A, B, C } from '../../../support/constants.js';
-import { fakeTimers } from '../../../support/fake-timers.js';
+import { systemClock } from '../../../../src/runtime/clock.ts';
+import { cleanups } from '../../../support/cleanups.ts';
+import { A, B, C } from '../../../support/constants.ts';
+import { fakeTimers } from '../../../support/fake-timers.ts';
 
 beforeEach(() => fakeTimers());
 afterEach(() => void vi.restoreAllMocks());

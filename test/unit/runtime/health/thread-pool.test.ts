@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { resolveTiming } from '../../../../src/core/timing.js';
-import { findThreadPool, ThreadPoolMonitor } from '../../../../src/runtime/health/thread-pool.js';
-import { SimRandom } from '../../../../src/testing/sim/random.js';
-import { forbidUnhandledRejections } from '../../../support/promises.js';
-import { World } from '../../../support/virtual/time.js';
+import { resolveTiming } from '../../../../src/core/timing.ts';
+import { findThreadPool, ThreadPoolMonitor } from '../../../../src/runtime/health/thread-pool.ts';
+import { SimRandom } from '../../../../src/testing/sim/random.ts';
+import { forbidUnhandledRejections } from '../../../support/promises.ts';
+import { World } from '../../../support/virtual/time.ts';
 
 forbidUnhandledRejections();
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { UnknownPeerDetector } from '../../../../src/runtime/health/unknown-peer.js';
+import { UnknownPeerDetector } from '../../../../src/runtime/health/unknown-peer.ts';
 
 function setUp() {
   const warnings: string[] = [];

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { describeStopWait } from '../../../../src/runtime/health/waits.js';
+import { describeStopWait } from '../../../../src/runtime/health/waits.ts';
 
 test.each([
   [[], 'a reply, or for its connections to close'],

@@ -1,5 +1,5 @@
 import type * as raftbeat from 'raftbeat';
-import { NODES } from './setting.js';
+import { NODES } from './setting.ts';
 
 /** The classes of one version of the library. */
 export type Version = Pick<typeof raftbeat, 'RaftCore' | 'RaftPeerSet' | 'Registry'>;

@@ -1,8 +1,8 @@
-import type { RaftCore } from '../../../../src/core/core.js';
-import type { RaftRequest } from '../../../../src/core/messages.js';
-import type { Output } from '../../../../src/core/outputs.js';
-import { isRejection } from './process.js';
-import { NOW, TIMING } from './setting.js';
+import type { RaftCore } from '../../../../src/core/core.ts';
+import type { RaftRequest } from '../../../../src/core/messages.ts';
+import type { Output } from '../../../../src/core/outputs.ts';
+import { isRejection } from './process.ts';
+import { NOW, TIMING } from './setting.ts';
 
 /** How long a cluster may take to elect a leader, in election timeouts. */
 const ELECTION_LIMIT = 20;

@@ -1,8 +1,8 @@
-import type { RaftCore } from '../../../../src/core/core.js';
-import { isFoundingRecord } from '../../../../src/core/joining/rejoin.js';
-import type { MemberChange } from '../../../../src/core/registry/members.js';
-import { applicantsOf } from './leader-fields.js';
-import { NODES, NOW } from './setting.js';
+import type { RaftCore } from '../../../../src/core/core.ts';
+import { isFoundingRecord } from '../../../../src/core/joining/rejoin.ts';
+import type { MemberChange } from '../../../../src/core/registry/members.ts';
+import { applicantsOf } from './leader-fields.ts';
+import { NODES, NOW } from './setting.ts';
 
 // These functions extract the volatile state of a core that affects its later behavior.
 

@@ -1,5 +1,5 @@
-import type { Applicant } from '../../../../src/core/registry/progress.js';
-import type { Registry } from '../../../../src/core/registry/registry.js';
+import type { Applicant } from '../../../../src/core/registry/progress.ts';
+import type { Registry } from '../../../../src/core/registry/registry.ts';
 
 export function applicantsOf({ state }: Registry): readonly (readonly [string, Applicant])[] {
   return [...state.progress].flatMap(([ip, { applicant }]) => (applicant ? [[ip, applicant] as const] : []));

@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
-import { Founding } from '../../../../src/core/joining/founding.js';
-import { Rejoin } from '../../../../src/core/joining/rejoin.js';
-import { InterimLeadership } from '../../../../src/core/registry/interim-leadership.js';
-import { MemberChanges } from '../../../../src/core/registry/member-changes.js';
-import type { MemberChange } from '../../../../src/core/registry/members.js';
-import { Registry } from '../../../../src/core/registry/registry.js';
-import { Replication } from '../../../../src/core/registry/replication.js';
-import { type Plant, planted, wrong } from '../../seeded-bugs/wrong.js';
-import { type MembershipBounds, SMALL_MEMBERSHIP } from './bounds.js';
-import { exploreMembership, type MembershipOutcome } from './space.js';
+import { Founding } from '../../../../src/core/joining/founding.ts';
+import { Rejoin } from '../../../../src/core/joining/rejoin.ts';
+import { InterimLeadership } from '../../../../src/core/registry/interim-leadership.ts';
+import { MemberChanges } from '../../../../src/core/registry/member-changes.ts';
+import type { MemberChange } from '../../../../src/core/registry/members.ts';
+import { Registry } from '../../../../src/core/registry/registry.ts';
+import { Replication } from '../../../../src/core/registry/replication.ts';
+import { type Plant, planted, wrong } from '../../seeded-bugs/wrong.ts';
+import { type MembershipBounds, SMALL_MEMBERSHIP } from './bounds.ts';
+import { exploreMembership, type MembershipOutcome } from './space.ts';
 
 type Bounds = Partial<MembershipBounds>;
 

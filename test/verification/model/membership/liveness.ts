@@ -1,6 +1,6 @@
-import type { RaftCore } from '../../../../src/core/core.js';
-import { Continuation } from './continuation.js';
-import type { ProcessTable } from './process-table.js';
+import type { RaftCore } from '../../../../src/core/core.ts';
+import { Continuation } from './continuation.ts';
+import type { ProcessTable } from './process-table.ts';
 
 /** Decides whether a set of running processes elects a leader, and caches the sets that succeed. */
 export class Liveness {

@@ -1,5 +1,5 @@
-import type { MemberChange, StoredMember } from '../../../../src/core/registry/members.js';
-import type { ProcessState } from './process-table.js';
+import type { MemberChange, StoredMember } from '../../../../src/core/registry/members.ts';
+import type { ProcessState } from './process-table.ts';
 
 type Members = readonly StoredMember[];
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { Readmission } from '../../../../src/core/joining/readmission.js';
-import { Rejoin } from '../../../../src/core/joining/rejoin.js';
-import { StoreBinding } from '../../../../src/core/joining/store-binding.js';
-import { MemberChanges } from '../../../../src/core/registry/member-changes.js';
-import { type Plant, planted, wrong } from '../../seeded-bugs/wrong.js';
-import { type MembershipBounds, SMALL_MEMBERSHIP } from './bounds.js';
-import { exploreMembership, type MembershipOutcome } from './space.js';
+import { Readmission } from '../../../../src/core/joining/readmission.ts';
+import { Rejoin } from '../../../../src/core/joining/rejoin.ts';
+import { StoreBinding } from '../../../../src/core/joining/store-binding.ts';
+import { MemberChanges } from '../../../../src/core/registry/member-changes.ts';
+import { type Plant, planted, wrong } from '../../seeded-bugs/wrong.ts';
+import { type MembershipBounds, SMALL_MEMBERSHIP } from './bounds.ts';
+import { exploreMembership, type MembershipOutcome } from './space.ts';
 
 type Bounds = Partial<MembershipBounds>;
 

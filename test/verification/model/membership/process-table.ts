@@ -1,15 +1,15 @@
-import { ORIGINAL_STORE } from '../../../../src/core/joining/store-binding.js';
-import type { Batch } from '../../../../src/core/registry/datum.js';
+import { ORIGINAL_STORE } from '../../../../src/core/joining/store-binding.ts';
+import type { Batch } from '../../../../src/core/registry/datum.ts';
 import {
   decodeMembers,
   MEMBERS_KEY,
   type MemberChange,
   type StoredMember,
-} from '../../../../src/core/registry/members.js';
-import type { MembershipBounds } from './bounds.js';
-import { leaderState, queuedChange } from './fingerprint.js';
-import { type Input, type Message, type Origin, Process } from './process.js';
-import { NOW } from './setting.js';
+} from '../../../../src/core/registry/members.ts';
+import type { MembershipBounds } from './bounds.ts';
+import { leaderState, queuedChange } from './fingerprint.ts';
+import { type Input, type Message, type Origin, Process } from './process.ts';
+import { NOW } from './setting.ts';
 
 /** Assigns an integer id to each distinct key, so that a cluster state fits into a few integers. */
 export class Interner<Value> {

@@ -1,15 +1,15 @@
-import { RaftCore } from '../../../../src/core/core.js';
-import type { RaftError } from '../../../../src/core/errors.js';
-import type { Beat, BeatReply, PeerReply, Vote, VoteReply } from '../../../../src/core/messages.js';
-import type { SaveOutput, StoredState } from '../../../../src/core/outputs.js';
-import { RaftPeerSet } from '../../../../src/core/peer-set.js';
-import { type Batch, NO_DATA } from '../../../../src/core/registry/datum.js';
-import type { MemberChange } from '../../../../src/core/registry/members.js';
-import { Registry } from '../../../../src/core/registry/registry.js';
-import { type MembershipBounds, priorityOf } from './bounds.js';
-import { awaitedFounders, lastingState } from './fingerprint.js';
-import { NODES, NOW, TIMING } from './setting.js';
-import { expireTimers, stopWaiting } from './timers.js';
+import { RaftCore } from '../../../../src/core/core.ts';
+import type { RaftError } from '../../../../src/core/errors.ts';
+import type { Beat, BeatReply, PeerReply, Vote, VoteReply } from '../../../../src/core/messages.ts';
+import type { SaveOutput, StoredState } from '../../../../src/core/outputs.ts';
+import { RaftPeerSet } from '../../../../src/core/peer-set.ts';
+import { type Batch, NO_DATA } from '../../../../src/core/registry/datum.ts';
+import type { MemberChange } from '../../../../src/core/registry/members.ts';
+import { Registry } from '../../../../src/core/registry/registry.ts';
+import { type MembershipBounds, priorityOf } from './bounds.ts';
+import { awaitedFounders, lastingState } from './fingerprint.ts';
+import { NODES, NOW, TIMING } from './setting.ts';
+import { expireTimers, stopWaiting } from './timers.ts';
 
 export type Message = { readonly from: string; readonly to: string } & (
   | { readonly type: 'heartbeat'; readonly body: Beat }

@@ -1,11 +1,11 @@
-import type { MemberChange } from '../../../../src/core/registry/members.js';
-import { type Outcome, Search, type Space, type Visit } from '../search.js';
-import { type Call, type MembershipBounds, priorityOf } from './bounds.js';
-import { Liveness } from './liveness.js';
-import { losesQuorum } from './lost-quorum.js';
-import type { Input, Origin } from './process.js';
-import { Interner, type ProcessState, ProcessTable, type Transition } from './process-table.js';
-import { NODES } from './setting.js';
+import type { MemberChange } from '../../../../src/core/registry/members.ts';
+import { type Outcome, Search, type Space, type Visit } from '../search.ts';
+import { type Call, type MembershipBounds, priorityOf } from './bounds.ts';
+import { Liveness } from './liveness.ts';
+import { losesQuorum } from './lost-quorum.ts';
+import type { Input, Origin } from './process.ts';
+import { Interner, type ProcessState, ProcessTable, type Transition } from './process-table.ts';
+import { NODES } from './setting.ts';
 
 const NONE = -1;
 

@@ -1,7 +1,7 @@
-import type { RaftCore } from '../../../../src/core/core.js';
-import { queuedChange } from './fingerprint.js';
-import { applicantsOf, backdateAcknowledgements } from './leader-fields.js';
-import { NOW } from './setting.js';
+import type { RaftCore } from '../../../../src/core/core.ts';
+import { queuedChange } from './fingerprint.ts';
+import { applicantsOf, backdateAcknowledgements } from './leader-fields.ts';
+import { NOW } from './setting.ts';
 
 // The clock never advances during the search, so these functions simulate the passage of time by moving
 // deadlines.

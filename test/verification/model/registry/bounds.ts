@@ -1,4 +1,4 @@
-import type { RegistryNode } from './node.js';
+import type { RegistryNode } from './node.ts';
 
 /** A write that the model submits. Each write has a distinct value. */
 export interface ModelWrite {

@@ -1,6 +1,6 @@
-import { type Outcome, Search } from '../search.js';
-import type { RegistryBounds } from './bounds.js';
-import { RegistrySpace } from './space.js';
+import { type Outcome, Search } from '../search.ts';
+import type { RegistryBounds } from './bounds.ts';
+import { RegistrySpace } from './space.ts';
 
 /** Searches the reachable registry states breadth-first, and stops at the first violation. */
 export function exploreRegistry(bounds: RegistryBounds, progress?: (text: string) => void): Outcome {

@@ -1,8 +1,8 @@
-import { type Batch, NO_DATA } from '../../../../src/core/registry/datum.js';
-import type { RegistryBounds } from './bounds.js';
-import { textOf } from './message.js';
-import type { ModelBase, RegistryNode } from './node.js';
-import { type Answer, withBatch } from './step.js';
+import { type Batch, NO_DATA } from '../../../../src/core/registry/datum.ts';
+import type { RegistryBounds } from './bounds.ts';
+import { textOf } from './message.ts';
+import type { ModelBase, RegistryNode } from './node.ts';
+import { type Answer, withBatch } from './step.ts';
 
 /** A committed batch, and the term in which it was committed first. */
 export interface Committed extends Batch {

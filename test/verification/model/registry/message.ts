@@ -4,8 +4,8 @@ import type {
   DatumsReply,
   KeysReply,
   ListedKey,
-} from '../../../../src/core/registry/messages.js';
-import type { Revision } from '../../../../src/core/revision.js';
+} from '../../../../src/core/registry/messages.ts';
+import type { Revision } from '../../../../src/core/revision.ts';
 
 /**
  * The content of a message. The only rejection that the model includes is `gone`, which means that the

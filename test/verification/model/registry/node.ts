@@ -1,6 +1,6 @@
-import type { Batch, StoredDatum } from '../../../../src/core/registry/datum.js';
-import type { ListedKey, WriteReply } from '../../../../src/core/registry/messages.js';
-import type { Revision } from '../../../../src/core/revision.js';
+import type { Batch, StoredDatum } from '../../../../src/core/registry/datum.ts';
+import type { ListedKey, WriteReply } from '../../../../src/core/registry/messages.ts';
+import type { Revision } from '../../../../src/core/revision.ts';
 
 /** A snapshot, sorted by key. */
 export interface ModelBase {

@@ -1,19 +1,19 @@
-import { RaftCore } from '../../../../src/core/core.js';
-import { RaftError } from '../../../../src/core/errors.js';
-import { Lease } from '../../../../src/core/lease.js';
-import type { PeerSnapshot, PeerState } from '../../../../src/core/peer.js';
-import { RaftPeerSet } from '../../../../src/core/peer-set.js';
-import { CatchUp } from '../../../../src/core/registry/catch-up.js';
-import type { Batch, StoredDatum } from '../../../../src/core/registry/datum.js';
-import type { DatumsState } from '../../../../src/core/registry/datums.js';
-import { Datums, sizeOf } from '../../../../src/core/registry/datums.js';
-import type { RegistryLimits } from '../../../../src/core/registry/limits.js';
-import { Registry } from '../../../../src/core/registry/registry.js';
-import { Snapshot } from '../../../../src/core/registry/snapshot.js';
-import type { RegistryProgress } from '../../../../src/core/registry/state.js';
-import { resolveTiming } from '../../../../src/core/timing.js';
-import type { RegistryBounds } from './bounds.js';
-import type { ModelBase, ModelCatchUp, ModelLeadership, ModelSnapshot, RegistryNode } from './node.js';
+import { RaftCore } from '../../../../src/core/core.ts';
+import { RaftError } from '../../../../src/core/errors.ts';
+import { Lease } from '../../../../src/core/lease.ts';
+import type { PeerSnapshot, PeerState } from '../../../../src/core/peer.ts';
+import { RaftPeerSet } from '../../../../src/core/peer-set.ts';
+import { CatchUp } from '../../../../src/core/registry/catch-up.ts';
+import type { Batch, StoredDatum } from '../../../../src/core/registry/datum.ts';
+import type { DatumsState } from '../../../../src/core/registry/datums.ts';
+import { Datums, sizeOf } from '../../../../src/core/registry/datums.ts';
+import type { RegistryLimits } from '../../../../src/core/registry/limits.ts';
+import { Registry } from '../../../../src/core/registry/registry.ts';
+import { Snapshot } from '../../../../src/core/registry/snapshot.ts';
+import type { RegistryProgress } from '../../../../src/core/registry/state.ts';
+import { resolveTiming } from '../../../../src/core/timing.ts';
+import type { RegistryBounds } from './bounds.ts';
+import type { ModelBase, ModelCatchUp, ModelLeadership, ModelSnapshot, RegistryNode } from './node.ts';
 
 /** The time of every input. Time never advances in this model. */
 export const NOW = 1_000_000;

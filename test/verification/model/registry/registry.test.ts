@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { Search } from '../search.js';
-import { type RegistryBounds, SMALL_REGISTRY } from './bounds.js';
-import { exploreRegistry } from './explore.js';
-import type { RegistryNode } from './node.js';
-import { FIELDS, RegistryNodes, registryOf } from './nodes.js';
-import { RegistrySpace } from './space.js';
+import { Search } from '../search.ts';
+import { type RegistryBounds, SMALL_REGISTRY } from './bounds.ts';
+import { exploreRegistry } from './explore.ts';
+import type { RegistryNode } from './node.ts';
+import { FIELDS, RegistryNodes, registryOf } from './nodes.ts';
+import { RegistrySpace } from './space.ts';
 
 const NOTHING: RegistryNode['stored'] = {
   base: { revision: { term: 0, seq: 0 }, stampFloor: 0, datums: [] },

@@ -1,11 +1,11 @@
-import type { Batch } from '../../../../src/core/registry/datum.js';
-import type { Space, Visit } from '../search.js';
-import type { RegistryBounds } from './bounds.js';
-import { Interner, Table } from './interner.js';
-import { broken, type History, withStep } from './invariants.js';
-import { type Message, textOf, textOfMessage } from './message.js';
-import { type RegistryNode, renamedNode, signatureOf } from './node.js';
-import { RegistryNodes } from './nodes.js';
+import type { Batch } from '../../../../src/core/registry/datum.ts';
+import type { Space, Visit } from '../search.ts';
+import type { RegistryBounds } from './bounds.ts';
+import { Interner, Table } from './interner.ts';
+import { broken, type History, withStep } from './invariants.ts';
+import { type Message, textOf, textOfMessage } from './message.ts';
+import { type RegistryNode, renamedNode, signatureOf } from './node.ts';
+import { RegistryNodes } from './nodes.ts';
 import {
   type Answer,
   CAMPAIGN,
@@ -19,7 +19,7 @@ import {
   step,
   TIMEOUT,
   WRITE,
-} from './step.js';
+} from './step.ts';
 
 /** The result of an input, as interned ids. */
 interface Transition {

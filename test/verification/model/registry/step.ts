@@ -1,18 +1,18 @@
-import type { RaftCore } from '../../../../src/core/core.js';
-import { RaftError } from '../../../../src/core/errors.js';
-import type { Output } from '../../../../src/core/outputs.js';
-import { type Batch, type DataChanges, datumAfter, floorAfter } from '../../../../src/core/registry/datum.js';
+import type { RaftCore } from '../../../../src/core/core.ts';
+import { RaftError } from '../../../../src/core/errors.ts';
+import type { Output } from '../../../../src/core/outputs.ts';
+import { type Batch, type DataChanges, datumAfter, floorAfter } from '../../../../src/core/registry/datum.ts';
 import type {
   BeatData,
   BeatDataReply,
   ListedKey,
   WriteReply,
-} from '../../../../src/core/registry/messages.js';
-import type { Revision } from '../../../../src/core/revision.js';
-import type { RegistryBounds } from './bounds.js';
-import type { Content, Message } from './message.js';
-import type { ModelBase, RegistryNode } from './node.js';
-import { NOW, type RegistryNodes, ROUND, registryOf } from './nodes.js';
+} from '../../../../src/core/registry/messages.ts';
+import type { Revision } from '../../../../src/core/revision.ts';
+import type { RegistryBounds } from './bounds.ts';
+import type { Content, Message } from './message.ts';
+import type { ModelBase, RegistryNode } from './node.ts';
+import { NOW, type RegistryNodes, ROUND, registryOf } from './nodes.ts';
 
 // These constants encode the inputs that a node can receive. The arrival of a message is encoded as `DELIVER`
 // plus the message's id.
