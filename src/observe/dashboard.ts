@@ -165,11 +165,9 @@ function validate<FrameworkRequest>(
 
 /** Returns null if the application allows the request. The client never sees the text of an exception. */
 async function runAuthorize(authorize: () => unknown, { warn }: Operations): Promise<ErrorReply | null> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise<never>((_, reject) => {
-    const expire = (): void => reject(new Error(`no result within ${AUTHORIZE_TIMEOUT_MS} ms`));
-    timer = setTimeout(expire, AUTHORIZE_TIMEOUT_MS);
-  });
+  const { promise: timeout, reject } = Promise.withResolvers<never>();
+  const expire = (): void => reject(new Error(`no result within ${AUTHORIZE_TIMEOUT_MS} ms`));
+  const timer = setTimeout(expire, AUTHORIZE_TIMEOUT_MS);
   try {
     if ((await Promise.race([authorize(), timeout])) === true) return null;
     return { code: 'UNAUTHORIZED', message: "the application's authorize function denied this request" };

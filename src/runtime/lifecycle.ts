@@ -66,10 +66,8 @@ export class Lifecycle {
     const started = this.#starting;
     if (this.#stopping !== null && started === null) return this.#stopping;
     this.#starting = null;
-    let settle = (_stopped: Promise<void>): void => {};
-    const stopping = new Promise<void>((resolve) => {
-      settle = resolve;
-    }).finally(() => {
+    const stopped = Promise.withResolvers<void>();
+    const stopping = stopped.promise.finally(() => {
       if (this.#stopping !== stopping) return;
       this.#stopping = null;
       if (this.#starting === null) this.#signals.unlisten();
@@ -77,7 +75,7 @@ export class Lifecycle {
     // Record the stop before `work` runs. `work` aborts the jobs' signals, and their listeners may call
     // `stop` or `start`.
     this.#stopping = stopping;
-    settle(detached(() => work(started)));
+    stopped.resolve(detached(() => work(started)));
     return stopping;
   }
 

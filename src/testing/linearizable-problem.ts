@@ -35,7 +35,7 @@ export function problem(
   const end = known.at(-1)?.return ?? 0;
   const firstReads = findFirstReads(known);
   const effective = operations.filter((op) => !answered.has(op) || op.output !== 'CONFLICT');
-  const publishers = groupBy(effective, (op) => (op.type === 'publish' ? op.value : null));
+  const publishers = Map.groupBy(effective, (op) => (op.type === 'publish' ? op.value : null));
   const steps: Step[] = [];
   const unknown: RegistryOperation[] = [];
   for (const op of operations.toSorted((one, other) => one.call - other.call)) {
@@ -45,19 +45,8 @@ export function problem(
     else if (op.type !== 'read' && op.call <= end) unknown.push(op);
   }
   const ranks = steps.flatMap(({ rank }) => rank ?? []).toSorted((one, other) => one - other);
-  const pools = groupBy(unknown, (op) => poolKey(op, firstReads));
+  const pools = Map.groupBy(unknown, (op) => poolKey(op, firstReads));
   return { steps, ranks, pools: [...pools.values()] };
-}
-
-/** Groups `items` by `keyOf`, and keeps their order. */
-export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K, T[]> {
-  const groups = new Map<K, T[]>();
-  for (const item of items) {
-    const group = groups.get(keyOf(item));
-    if (group === undefined) groups.set(keyOf(item), [item]);
-    else group.push(item);
-  }
-  return groups;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { checkUnknownOptions } from '../runtime/options/unknown-options.ts';
-import { groupBy, problem } from './linearizable-problem.ts';
+import { problem } from './linearizable-problem.ts';
 import { type Order, search } from './linearizable-search.ts';
 import { type KeyState, type RegistryOperation, UNUSED } from './registry-model.ts';
 
@@ -44,7 +44,7 @@ export function checkLinearizable(
   const { budget = 200_000 } = options;
   const keys: string[] = [];
   const effective = history.filter((op) => op.return === null || op.output !== 'FAILED');
-  for (const [key, operations] of groupBy(effective, (op) => op.key)) {
+  for (const [key, operations] of Map.groupBy(effective, (op) => op.key)) {
     const found = search(problem(operations, completedOperations(operations)), budget);
     if (found === null) return { ok: false, key, ...explainFailure(operations, budget) };
     if (found === 'unknown') keys.push(key);

@@ -351,7 +351,7 @@ class Peer {
 
   /** Sends a request. Await the outcome with {@link checkRejects} or {@link outcomeOf}. */
   send(to: Peer, request: RaftRequest, signal: AbortSignal = new AbortController().signal): Promise<unknown> {
-    const sent = (async () => this.transport.request(to.ip, request, { signal }))();
+    const sent = Promise.try(() => this.transport.request(to.ip, request, { signal }));
     // Avoids an unhandled rejection if the test case fails before it awaits the request.
     sent.catch(() => {});
     return sent;
@@ -423,11 +423,8 @@ async function runRule(harness: TransportHarness, rule: Rule, isStrict: boolean)
 }
 
 async function within<T>(promise: Promise<T>, what: string, ms: number = TIMEOUT_MS): Promise<T> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<never>((_, reject) => {
-    const error = new Error(`timed out after ${ms} ms waiting for ${what}`);
-    timer = setTimeout(() => reject(error), ms);
-  });
+  const { promise: late, reject } = Promise.withResolvers<never>();
+  const timer = setTimeout(reject, ms, new Error(`timed out after ${ms} ms waiting for ${what}`));
   return Promise.race([promise, late]).finally(() => clearTimeout(timer));
 }
 

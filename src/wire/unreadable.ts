@@ -5,15 +5,11 @@ export function describeUnreadable({
   instance,
   schedules,
 }: Pick<JobsReport, 'instance' | 'schedules'>): readonly string[] {
-  const namesByReason = new Map<string | undefined, string[]>();
-  for (const { name, unreadable } of schedules) {
-    if (unreadable === undefined) continue;
-    const names = namesByReason.get(unreadable.reason) ?? [];
-    names.push(name);
-    namesByReason.set(unreadable.reason, names);
-  }
-  return [...namesByReason].map(([reason, names]) => {
-    const subject = names.length === 1 ? JSON.stringify(names[0]) : `${names.length} schedules`;
+  const unreadables = schedules.flatMap(({ name, unreadable }) =>
+    unreadable ? { name, ...unreadable } : [],
+  );
+  return [...Map.groupBy(unreadables, ({ reason }) => reason)].map(([reason, group]) => {
+    const subject = group.length === 1 ? JSON.stringify(group[0]?.name) : `${group.length} schedules`;
     return `The state of ${subject} cannot be read on ${instance}${reason === undefined ? '.' : `: ${reason}`}`;
   });
 }

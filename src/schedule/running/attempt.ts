@@ -299,9 +299,8 @@ export class Attempt {
         this.#onCallEnded({ cause });
       }
     };
-    const released = new Promise<void>((resolve) => {
-      this.#release = resolve;
-    });
+    const { promise: released, resolve } = Promise.withResolvers<void>();
+    this.#release = resolve;
     return this.#options.hooks.running.run(
       () => Promise.race([work(), released]),
       () => this.leasedRun !== null,
@@ -330,9 +329,8 @@ export class Attempt {
       this.checkLeadership();
       if (this.needsRenewal) onChange();
     });
-    const released = new Promise<void>((resolve) => {
-      this.#releaseStop = resolve;
-    });
+    const { promise: released, resolve } = Promise.withResolvers<void>();
+    this.#releaseStop = resolve;
     return schedule.leaseTerms.runs.run(
       () => Promise.race([this.#callJob(leader), released]),
       (reason) => this.#dropLease(reason),

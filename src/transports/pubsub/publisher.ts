@@ -21,7 +21,7 @@ export class Publisher {
   /** Never throws, because messages are also sent from timers and from the client's listeners. */
   publish(text: string): void {
     this.#waitingTicks ??= 0;
-    this.#lastCall = new Promise((resolve) => resolve(this.#publish(text)))
+    this.#lastCall = Promise.try(() => this.#publish(text))
       .catch((cause) => this.#report(`the transport could not publish a message: ${shortError(cause)}`))
       .then(() => {
         this.#waitingTicks = null;

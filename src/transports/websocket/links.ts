@@ -127,12 +127,10 @@ export class Links {
     this.#dialStates.set(nodeIdKey(to), dialState);
     if (!dialState.isDialed && dialState.retryAt > performance.now()) throw dialState.cause;
     if (!dialState.isDialed) void this.#attemptDial(to, dialState);
-    let abort = (): void => {};
-    const found = new Promise<Link>((resolve, reject) => {
-      abort = () => reject(aborted(to, signal.reason));
-      signal.addEventListener('abort', abort, { once: true });
-      dialState.waiting.add({ resolve, reject });
-    });
+    const { promise: found, resolve, reject } = Promise.withResolvers<Link>();
+    const abort = (): void => reject(aborted(to, signal.reason));
+    signal.addEventListener('abort', abort, { once: true });
+    dialState.waiting.add({ resolve, reject });
     return found.finally(() => signal.removeEventListener('abort', abort));
   }
 
