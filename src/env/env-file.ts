@@ -5,8 +5,8 @@ import { RaftError } from '../core/errors.ts';
 /** Environment variables by name, as in `process.env`. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Captures the intended name from the last line of a name. `\s` also matches a byte order mark. */
-const OWN_NAME = /(?:^|\n)\s*(?:export\s+)?(RAFTBEAT_\w+|NODE_ENV|NODE_APP_INSTANCE)\s*$/;
+/** Captures the intended name. `\s` also matches a byte order mark and a no-break space, which Node keeps. */
+const OWN_NAME = /^\s*(?:export\s+)?(RAFTBEAT_\w+|NODE_ENV|NODE_APP_INSTANCE)\s*$/;
 
 /** Matches a value that is one whole assignment, but not a shell command that starts with one. */
 const WHOLE_LINE = /^(?:export\s+)?(RAFTBEAT_\w+)\s*=\s*(?:["'[].*["'\]]|(?:[^\s,]|,\s*)+)$/;
@@ -50,7 +50,7 @@ function findProblem(env: Environment, key: string, value: string): string | nul
   if (name !== undefined && name !== key && !env[name])
     return key.startsWith('\uFEFF')
       ? `${name} was misread, because a byte order mark precedes it. Save the env file as UTF-8 without that mark`
-      : `${name} was misread, because Node joined its name with the text around it. In the env file, remove tabs, indentation, spaces on blank lines and stray text there`;
+      : `${name} was misread, because Node took the text around it for part of its name. In the env file, remove "export" and any whitespace around the name`;
   const swallowed = WHOLE_LINE.exec(value)?.[1];
   if (swallowed !== undefined && (name === key || !env[swallowed]))
     return `${swallowed} was misread, because Node took its line for the value of the empty variable above it. In the env file, remove the space after that variable's equals sign`;

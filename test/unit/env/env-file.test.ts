@@ -1,4 +1,4 @@
-// Most environments below are what some release of `node --env-file` makes of a slightly malformed file.
+// Most environments below are what `node --env-file` makes of a slightly malformed file.
 import { inspect, parseEnv } from 'node:util';
 import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { afterEach, describe, expect, test, vi } from 'vitest';
@@ -32,31 +32,32 @@ test.each([
 });
 
 describe.each(NAMES)('%s is rejected', (name) => {
-  test.each(['', 'export ', 'export  ', '  ', '# billing\n', '\n# billing\n\n'])(
-    'after a byte order mark and %j',
-    (before) => {
-      expect(rejection({ [`\uFEFF${before}${name}`]: SECRET })).toMatch(
-        new RegExp(`(^|: )${name} was misread, because a byte order mark`),
-      );
-    },
-  );
+  const parsed = (line: string): Environment =>
+    parseEnv(`${line.replace('*', name)}=${SECRET}\n`) as Environment;
 
-  test.each(['\n*', '\t\n*', '\t*', '*\t', '# billing\n*', '# a\n# b\n\n*', '\nexport *', `${SECRET}\n*`])(
-    'if Node reads its name as %j',
-    (pattern) => {
-      expect(rejection({ [pattern.replace('*', name)]: SECRET })).toMatch(
-        new RegExp(`(^|: )${name} was misread, .*spaces on blank lines`),
-      );
-    },
-  );
+  test.each(['*', 'export *', 'export  *', '  *'])('after a byte order mark, as %j', (line) => {
+    expect(rejection(parsed(`\uFEFF${line}`))).toMatch(
+      new RegExp(`(^|: )${name} was misread, because a byte order mark`),
+    );
+  });
+
+  test.each(['export\t*', '\u00A0*', '*\u00A0'])('as %j', (line) => {
+    expect(rejection(parsed(line))).toMatch(
+      new RegExp(`(^|: )${name} was misread, .*whitespace around the name`),
+    );
+  });
 });
+
+test.each(['\t*', '*\t', 'A=1\n  \n*', 'A=1\n  # billing\n*', 'stray text\n*', '\uFEFF# billing\n*'])(
+  'Node reads the name in %j correctly, so it needs no check',
+  (line) => expect(parseEnv(`${line.replace('*', 'RAFTBEAT_MEMBERS')}=a:1`)['RAFTBEAT_MEMBERS']).toBe('a:1'),
+);
 
 test.each([
   ['RAFTBEAT_MEMBERS', { DEBUG: 'RAFTBEAT_MEMBERS=a:1,b:1' }],
   ['RAFTBEAT_MEMBERS', { DEBUG: 'export RAFTBEAT_MEMBERS="a:1, b:1"' }],
   ['RAFTBEAT_MEMBERS', { DEBUG: 'RAFTBEAT_MEMBERS="a:1,' }],
   ['RAFTBEAT_MEMBERS', { DEBUG: 'RAFTBEAT_MEMBERS=["a:1"' }],
-  ['RAFTBEAT_MEMBERS', { ' # Logging\nDEBUG': 'RAFTBEAT_MEMBERS=a:1' }],
   ['RAFTBEAT_MEMBERS', { RAFTBEAT_SECRET: 'RAFTBEAT_MEMBERS=a:1', RAFTBEAT_MEMBERS: 'b:1' }],
   ['RAFTBEAT_SECRET', { DEBUG: `RAFTBEAT_SECRET=${SECRET}` }],
   ['RAFTBEAT_SECRET', { RAFTBEAT_DATA_DIR: `export  RAFTBEAT_SECRET = ${SECRET}` }],
@@ -113,11 +114,7 @@ test.each<Environment>([
   { DEBUG: 'RAFTBEAT_MEMBERS=a:1', RAFTBEAT_MEMBERS: 'b:1' },
   { '\uFEFFPORT': '1' },
   { '\uFEFF# RAFTBEAT_MEMBERS': 'a:1' },
-  { '\n#RAFTBEAT_MEMBERS': 'a:1' },
-  { '\nRAFTBEAT_MEMBERS\n# old': 'a:1' },
-  { '\nOLD_RAFTBEAT_MEMBERS': 'a:1' },
   { OLD_RAFTBEAT_MEMBERS: 'a:1,' },
-  { 'MIIEvQ\nc2VjcmV0': '' },
 ])('%j is accepted', (env) => expect(rejection(env)).toBeNull());
 
 test('one error names every misread variable', () => {
