@@ -46,13 +46,13 @@ jobs:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
-          node-version: 26.0.0
+          node-version: 26.6.0
       - run: echo "OLDEST_NODE=$(command -v node)" >> "$GITHUB_ENV"
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
           node-version: 26
       - run: npm ci
-      - run: npx tsx test/compat/package/installed/run.ts --node "$OLDEST_NODE" --typescript 5.6
+      - run: node test/compat/package/installed/run.ts --node "$OLDEST_NODE" --typescript 5.6
   laptops:
     strategy:
       fail-fast: false

@@ -2,7 +2,7 @@
 // lack them.
 import type { IncomingMessage, RequestOptions } from 'node:http';
 import type { Agent } from 'node:https';
-import type { PeerCertificate, TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import { detached } from '../../runtime/process/async-context.ts';
 import { abortable } from '../abortable.ts';
 import type { OwnedConnection } from '../connections/connection-owner.ts';
@@ -32,13 +32,12 @@ export class Connection implements OwnedConnection {
 
   private constructor(endpoint: Endpoint) {
     const { host } = endpoint;
-    const family = process.getBuiltinModule('node:net').isIP(host);
+    const isName = process.getBuiltinModule('node:net').isIP(host) === 0;
     const socket = process.getBuiltinModule('node:tls').connect({
       ...endpoint,
       // Like client-go, trust every certificate in `ca.crt`, even if it is an intermediate CA.
       allowPartialTrustChain: true,
-      ...(family === 0 && { servername: host }),
-      ...(family === 6 && { checkServerIdentity: (_, certificate) => checkIpv6Identity(host, certificate) }),
+      ...(isName && { servername: host }),
     });
     // Node removes its own listener while it moves a socket between a request and the agent. An error in that
     // gap, such as an abort at the end of a response, would crash the process.
@@ -81,16 +80,4 @@ export class Connection implements OwnedConnection {
   destroy(): void {
     this.#socket.destroy();
   }
-}
-
-/**
- * Requires the certificate to list the address. Node's own check never matches an IPv6 address in some
- * releases, such as 22.23.0, 24.17.0 and 26.4.0. Node verifies the chain before it calls this function.
- */
-function checkIpv6Identity(host: string, { raw, subjectaltname }: PeerCertificate): Error | undefined {
-  const { X509Certificate } = process.getBuiltinModule('node:crypto');
-  // `checkIP` throws for an address with a zone, such as `fe80::1%eth0`.
-  if (new X509Certificate(raw).checkIP(host.replace(/%.*/, '')) !== undefined) return undefined;
-  const message = `the API server's certificate does not list the address ${host}, only: ${subjectaltname ?? 'none'}`;
-  return Object.assign(new Error(message), { code: 'ERR_TLS_CERT_ALTNAME_INVALID' });
 }

@@ -8,7 +8,6 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import tls, { type TLSSocket } from 'node:tls';
-import { domainToASCII } from 'node:url';
 import { inKubernetes } from 'raftbeat/replicas';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { Connection } from '../../../src/replicas/kubernetes/connection.ts';
@@ -93,18 +92,11 @@ test.each([
 });
 
 describe.runIf(hasIpv6)('with an IPv6 service host', () => {
-  test.each(['::1', '0:0:0:0:0:0:0:1', '::1%0', '::1%00'])(
-    'the certificate matches %s even if Node treats the address as a domain name',
-    async (host) => {
-      const { checkServerIdentity } = tls;
-      vi.spyOn(tls, 'checkServerIdentity').mockImplementation((name, peer) =>
-        checkServerIdentity(domainToASCII(name), peer),
-      );
-      const { record, ports } = await start({ host });
-      expect([await record.read(call), await record.read(call)]).toEqual(['a', 'a']);
-      expect(ports).toEqual([ports[0], ports[0]]);
-    },
-  );
+  test.each(['::1', '0:0:0:0:0:0:0:1'])('the certificate matches %s', async (host) => {
+    const { record, ports } = await start({ host });
+    expect([await record.read(call), await record.read(call)]).toEqual(['a', 'a']);
+    expect(ports).toEqual([ports[0], ports[0]]);
+  });
 
   test.each([
     [{ chain: ['elsewhere.crt'] }, 'ERR_TLS_CERT_ALTNAME_INVALID'],
