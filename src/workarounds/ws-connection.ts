@@ -1,7 +1,8 @@
-import http from 'node:http';
+import type { ClientRequest, RequestOptions } from 'node:http';
 import type { createConnection, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
+import { http } from './node-http.ts';
 
 /**
  * Makes `ws` send its handshake over our connection, which may be encrypted. Its `createConnection` option is
@@ -35,10 +36,10 @@ export function overConnection(
   return null;
 }
 
-function withHttpRequest<T>(open: (options: http.RequestOptions) => http.ClientRequest, work: () => T): T {
+function withHttpRequest<T>(open: (options: RequestOptions) => ClientRequest, work: () => T): T {
   const { request, get } = http;
   Reflect.set(http, 'request', open);
-  Reflect.set(http, 'get', (options: http.RequestOptions) => open(options).end());
+  Reflect.set(http, 'get', (options: RequestOptions) => open(options).end());
   try {
     return work();
   } finally {

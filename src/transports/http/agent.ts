@@ -1,8 +1,9 @@
 import { setMaxListeners } from 'node:events';
-import { Agent, type RequestOptions } from 'node:http';
+import type { RequestOptions } from 'node:http';
 import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
+import { http } from '../../workarounds/node-http.ts';
 import { connect, openSocket } from '../shared/connect.ts';
 import { systemAddressesOf } from '../shared/dns.ts';
 import type { Endpoint } from '../shared/endpoint.ts';
@@ -39,7 +40,7 @@ interface Attempt {
  * takes over the pending connection attempt. Otherwise a peer would be unreachable whenever connecting takes
  * longer than the request timeout, for example because DNS is slow.
  */
-export class PeerAgent extends Agent {
+export class PeerAgent extends http.Agent {
   readonly #tls: ConnectionOptions | null;
   readonly #attempts = new Set<Attempt>();
   readonly #destroyed = new AbortController();

@@ -1,8 +1,9 @@
-import * as http from 'node:http';
+import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { RaftError } from '../../core/errors.ts';
 import type { RaftRequest } from '../../core/messages.ts';
 import { parseJson } from '../../wire/parse-json.ts';
 import type { SchedulesRequest } from '../../wire/schedules.ts';
+import { http } from '../../workarounds/node-http.ts';
 import { type Endpoint, parseEndpoint } from '../shared/endpoint.ts';
 import { aborted, stopped } from '../shared/rpc-channel.ts';
 import { PeerAgent, type PeerRequestOptions } from './agent.ts';
@@ -20,6 +21,9 @@ import type { HttpSettings } from './options.ts';
 import { type Permit, RequestLimiter } from './request-limiter.ts';
 import { CONTENT_TYPE, encodeHeader, MISDIRECTED, mediaType, TO_HEADER } from './wire.ts';
 
+// Read these once, so that a library that patches `node:http` later, such as a mock, does not intercept heartbeats.
+const { request: httpRequest, ClientRequest: HttpRequest } = http;
+
 /**
  * The client's keep-alive timeout, in ms. It is longer than any sensible heartbeat interval, and half of the
  * server's timeout. If the server closed idle connections first, a request could race with the close.
@@ -33,7 +37,7 @@ export type RawHttpClientOptions = Pick<HttpSettings, 'address' | 'bodyLimitByte
 export interface HttpOutgoing {
   readonly method: string;
   readonly path: string;
-  readonly headers: http.OutgoingHttpHeaders;
+  readonly headers: OutgoingHttpHeaders;
   readonly body: Buffer | string;
   /** Whether an abort closes the connection, so that the peer notices it. @default false */
   readonly closeOnAbort?: boolean;
@@ -45,13 +49,13 @@ export interface HttpOutgoing {
 }
 
 export interface HttpIncoming {
-  readonly message: http.IncomingMessage;
+  readonly message: IncomingMessage;
   readonly status: number;
   readonly body: Buffer;
 }
 
 interface OpenRequest {
-  readonly request: http.ClientRequest;
+  readonly request: ClientRequest;
   readonly endpoint: Endpoint;
 }
 
@@ -178,7 +182,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
     };
     // With TLS, bypass `http.request`, which packages such as global-agent patch to replace our agent. Our
     // agent provides the TLS, so without it the request would be sent in clear text.
-    const request = this.options.tls === null ? http.request(options) : new http.ClientRequest(options);
+    const request = this.options.tls === null ? httpRequest(options) : new HttpRequest(options);
     return { request: request.end(body), endpoint };
   }
 }
@@ -197,7 +201,7 @@ export class HttpClient extends RawHttpClient<HttpClientOptions> {
     const body = JSON.stringify(request);
     const path = `${this.options.path}/${request.type}`;
     const signature = this.options.auth?.sign({ method: 'POST', path, to, body }) ?? null;
-    const headers: http.OutgoingHttpHeaders = { 'content-type': CONTENT_TYPE, [TO_HEADER]: encodeHeader(to) };
+    const headers: OutgoingHttpHeaders = { 'content-type': CONTENT_TYPE, [TO_HEADER]: encodeHeader(to) };
     if (signature !== null) headers[AUTH_HEADER] = signature.header;
     const closeOnAbort = request.type === 'hold';
     const outgoing = { method: 'POST', path, headers, body, closeOnAbort, mayBeWrongServer };

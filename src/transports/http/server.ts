@@ -1,13 +1,9 @@
-import {
-  createServer as createHttpServer,
-  type IncomingMessage,
-  type RequestListener,
-  type Server,
-} from 'node:http';
+import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import { createServer as createHttpsServer, Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import type { SecureContextOptions, TlsOptions } from 'node:tls';
 import { RaftError } from '../../core/errors.ts';
+import { http } from '../../workarounds/node-http.ts';
 import { checkEndpoint, type Endpoint, parseEndpoint } from '../shared/endpoint.ts';
 import {
   closeAfter,
@@ -95,7 +91,7 @@ class OwnServer implements HttpListener {
     const { received } = this.#connections;
     this.#server =
       tls === null
-        ? createHttpServer(limits, received)
+        ? http.createServer(limits, received)
         : createHttpsServer({ handshakeTimeout: SLOW_CLIENT_MS, ...tls, ...limits }, received);
     this.#server.on('connection', (socket) => this.#connections.add(socket));
     this.#server.on('listening', () => onListening(this.#server));
