@@ -1,7 +1,8 @@
 // Nest's decorators are called as functions here, because the package is compiled without decorator syntax.
+// NestJS 8 lacks `ConfigurableModuleBuilder`, so a named import would fail before the version is checked.
+import * as common from '@nestjs/common';
 import {
   type ConfigurableModuleAsyncOptions,
-  ConfigurableModuleBuilder,
   type DynamicModule,
   Global,
   Inject,
@@ -9,6 +10,7 @@ import {
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
 import { RaftError } from '../core/errors.ts';
+import { checkPeerVersion } from '../runtime/peer-version.ts';
 import { placeAtBothEnds } from '../workarounds/nest-hook-order.ts';
 import { createElector, ELECTOR, offReason, type Settings } from './elector.ts';
 import { Jobs } from './jobs.ts';
@@ -18,11 +20,14 @@ import { ScopeCheck } from './scope-check.ts';
 
 const SETTINGS = Symbol('raftbeat.SETTINGS');
 
+checkPeerVersion(common.ConfigurableModuleBuilder !== undefined, 'nestjs', '@nestjs/common', '9.4');
+
 // Without `alwaysTransient`, Nest 10 silently merges two registrations whose options look alike.
-const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<RaftbeatOptions>({
-  moduleName: 'Raftbeat',
-  alwaysTransient: true,
-}).build();
+const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } =
+  new common.ConfigurableModuleBuilder<RaftbeatOptions>({
+    moduleName: 'Raftbeat',
+    alwaysTransient: true,
+  }).build();
 
 /** Set for a subclass that starts and stops the jobs itself. A private field would make the class's type nominal. */
 const containers: WeakMap<RaftbeatModule, ModulesContainer> = new WeakMap();

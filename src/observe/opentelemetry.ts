@@ -1,12 +1,9 @@
 /** @module raftbeat/opentelemetry */
 
-import {
-  type BatchObservableResult,
-  createNoopMeter,
-  type Meter,
-  metrics,
-  type Observable,
-} from '@opentelemetry/api';
+import type { BatchObservableResult, Meter, Observable } from '@opentelemetry/api';
+// Versions before 1.3 have no metrics, so a named import would fail before the version is checked.
+import * as api from '@opentelemetry/api';
+import { checkPeerVersion } from '../runtime/peer-version.ts';
 import { Exported } from './exported.ts';
 import { INSTRUMENTS, type Instrument, type Watched } from './instruments.ts';
 
@@ -26,13 +23,15 @@ const POLL_MS = 1_000;
  * @param meter defaults to the global provider's `raftbeat` meter; the provider may be registered
  * later
  * @returns a function that stops exporting
+ * @throws RaftError `UNSUPPORTED` if `@opentelemetry/api` is older than 1.3
  */
 export function exportToOpenTelemetry(watched: Watched | readonly Watched[], meter?: Meter): () => void {
+  checkPeerVersion(api.metrics !== undefined, 'opentelemetry', '@opentelemetry/api', '1.3');
   if (meter !== undefined) return register(watched, meter);
   let end = (): void => clearInterval(pollTimer);
   const poll = (): void => {
-    const found = metrics.getMeter('raftbeat');
-    if (found === createNoopMeter()) return;
+    const found = api.metrics.getMeter('raftbeat');
+    if (found === api.createNoopMeter()) return;
     end();
     end = register(watched, found);
   };

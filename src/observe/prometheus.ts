@@ -1,6 +1,7 @@
 /** @module raftbeat/prometheus */
 
-import { Counter, Gauge, type Registry } from 'prom-client';
+import { Counter, Gauge, Registry } from 'prom-client';
+import { checkPeerVersion } from '../runtime/peer-version.ts';
 import type { HostMetrics, RaftMetrics } from '../wire/metrics-reply.ts';
 import { Exported } from './exported.ts';
 import { INSTRUMENTS, type Instrument, type Watched } from './instruments.ts';
@@ -20,6 +21,7 @@ export type PrometheusRegistry = Pick<Registry, 'registerMetric' | 'removeSingle
  * @param watched every instance to export, each with its own node id or `label`. Call this function once per
  *   registry
  * @returns a function that unregisters the metrics
+ * @throws RaftError `UNSUPPORTED` if `prom-client` is older than 13
  * @throws Error from prom-client if the metrics are already registered
  *
  * @example
@@ -35,6 +37,8 @@ export function exportToPrometheus(
   watched: Watched | readonly Watched[],
   registry: PrometheusRegistry,
 ): () => void {
+  // Version 13 made `metrics()` asynchronous when it added `collect`. Older versions would export no values.
+  checkPeerVersion(typeof new Registry().metrics() !== 'string', 'prometheus', 'prom-client', '13');
   const exported = new Exported(watched);
   const all = oncePerTurn(() => exported.read());
   const names = INSTRUMENTS.map((instrument) => register(instrument, registry, all));

@@ -1,5 +1,6 @@
 import { Cron } from 'croner';
 import { checkOption, RaftError, shortText } from '../../core/errors.ts';
+import { checkPeerVersion } from '../../runtime/peer-version.ts';
 import { reasonOf } from '../../runtime/reason.ts';
 import { formatInterval, isInterval, multiplesBackwards, nextMultiple, parseInterval } from './interval.ts';
 import { hasFixedLateTime, midnightGapTick } from './midnight-gap.ts';
@@ -207,16 +208,8 @@ function remembered(key: string, compute: () => number): number {
   return tick;
 }
 
-/**
- * Checks croner's version at run time. The peer dependency has to accept any version, or npm would refuse to
- * install raftbeat in applications that use an older croner.
- */
 function checkCronerVersion(): void {
-  if (new Cron('* * * * *').options.fixedTimeRule === undefined)
-    throw new RaftError(
-      'UNSUPPORTED',
-      'raftbeat/schedule requires croner 11.0.1 or later; run `npm install croner@latest`',
-    );
+  checkPeerVersion(new Cron('* * * * *').options.fixedTimeRule !== undefined, 'schedule', 'croner', '11.0.1');
 }
 
 function isTimeZone(zone: unknown): boolean {

@@ -1,8 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
+import type { WebSocket } from 'ws';
 import { RaftError, textOf } from '../../core/errors.ts';
 import { tryParseJson } from '../../wire/parse-json.ts';
-import { WebSocket, WebSocketServer } from '../../workarounds/esbuild/ws.ts';
+import { ws } from '../../workarounds/esbuild/ws.ts';
 import { overConnection } from '../../workarounds/ws-connection.ts';
 import { rejectUpgrade, type UpgradeHandler } from '../http/base-handler.ts';
 import { BodyReader } from '../http/bodies.ts';
@@ -52,7 +53,7 @@ export async function dial<T>(
   return new Promise((resolve, reject) => {
     const socket = overConnection(
       connection,
-      (createConnection) => new WebSocket(`ws://peer${path}`, { ...options, createConnection }),
+      (createConnection) => new ws.WebSocket(`ws://peer${path}`, { ...options, createConnection }),
     );
     if (socket === null) throw unreachable(to, new Error(UNUSABLE_WS));
     const fail = (error: RaftError): void => {
@@ -94,7 +95,7 @@ export function accept(
     const identity = handshake.accept(req);
     // Create a separate `WebSocketServer` for each connection, because each handshake has its own response
     // headers.
-    const server = new WebSocketServer({
+    const server = new ws.WebSocketServer({
       noServer: true,
       clientTracking: false,
       ...wsLimits(maxPayload),

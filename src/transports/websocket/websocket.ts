@@ -16,7 +16,7 @@ import { Handshake, type PeerIdentity } from './handshake.ts';
 import { FRAME_BYTES, Link } from './link.ts';
 import { Links } from './links.ts';
 import { MessageBudget } from './message-budget.ts';
-import { warnIfWsIsOutdated } from './ws-limits.ts';
+import { checkWsVersion, warnIfWsIsOutdated } from './ws-limits.ts';
 
 export type { HttpTlsOptions, HttpTransportOptions } from '../http/options.ts';
 
@@ -66,8 +66,9 @@ export class WebSocketTransport extends BaseHttpTransport {
     return this.acceptLink(req, socket, head);
   };
 
-  /** @throws RaftError `BAD_OPTION` naming the option */
+  /** @throws RaftError `BAD_OPTION` naming the option, or `UNSUPPORTED` if `ws` is older than 8.3 */
   constructor(options: WebSocketTransportOptions = {}) {
+    checkWsVersion();
     super(options);
     const { pingMs = 1_000 } = options;
     checkOption('pingMs', Number.isSafeInteger(pingMs) && pingMs >= 10, 'an integer of at least 10', pingMs);

@@ -1,5 +1,6 @@
 import type { RaftWarning } from '../../runtime/health/warnings.ts';
-import { WebSocketServer } from '../../workarounds/esbuild/ws.ts';
+import { checkPeerVersion } from '../../runtime/peer-version.ts';
+import { ws } from '../../workarounds/esbuild/ws.ts';
 
 /**
  * The limit on WebSocket fragments per message. Each fragment takes memory, however small it is. Peers send a
@@ -38,16 +39,28 @@ export function wsLimits(maxMessageBytes: number): WsLimits {
   };
 }
 
+/** @throws RaftError `UNSUPPORTED` if `ws` cannot pause a connection, which a link needs to limit its memory */
+export function checkWsVersion(): void {
+  checkPeerVersion(ws.WebSocket?.prototype.pause !== undefined, 'websocket', 'ws', '8.3');
+}
+
 /**
  * Warns if the installed `ws` lacks one of the required limit options. The check inspects the default options
  * of `ws`, because a bundle has no `package.json` to read a version from.
  */
 export function warnIfWsIsOutdated(warn: (warning: RaftWarning) => void): void {
-  const { options } = new WebSocketServer({ noServer: true });
+  const { options } = new ws.WebSocketServer({ noServer: true });
   const missing = REQUIRED_LIMITS.filter((name) => !(name in options));
   if (missing.length === 0) return;
+  const [subject, remedy] =
+    process.versions['bun'] === undefined
+      ? ['the installed version of ws', 'Upgrade to ws 8.23 or later']
+      : [
+          "Bun's built-in replacement for ws",
+          'Use HttpTransport on Bun, or let only the other nodes reach this port',
+        ];
   warn({
     code: 'OUTDATED_DEPENDENCY',
-    message: `the installed version of ws does not support ${missing.join(', ')}, so a connected client could exhaust this process's memory. Upgrade to ws 8.23 or later`,
+    message: `${subject} does not support ${missing.join(', ')}, so a connected client could exhaust this process's memory. ${remedy}`,
   });
 }

@@ -1,5 +1,6 @@
 import { removeRequire } from './before-ws.ts';
 
-export { WebSocket, WebSocketServer } from 'ws';
+// ws 7 has no named exports, so importing one would fail before its version is checked.
+export * as ws from 'ws';
 
 removeRequire();

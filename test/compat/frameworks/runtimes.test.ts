@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readDocument } from '../../docs/documents.ts';
+import { freeAddresses } from '../../support/ports.ts';
 import { Project, splitBy } from './project.ts';
 
 const project = new Project();
@@ -65,10 +66,23 @@ const pipe = openSync(folder + '/pipe', 'r+');
 // Nothing writes to the pipe, so each read holds a thread.
 for (let count = 0; count < 256; count++) read(pipe, Buffer.alloc(1), 0, 1, null, () => {});`;
 
+const WEBSOCKETS = `
+import { MemoryStore, RaftNode } from 'raftbeat';
+import { WebSocketTransport } from 'raftbeat/websocket';
+const members = process.argv.slice(2);
+const transport = () => new WebSocketTransport({ secret: 'the secret of a test cluster' });
+const nodes = members.map((ip) => new RaftNode({ ip, members, preset: 'service', store: new MemoryStore(), transport: transport() }));
+nodes[0].on('warning', ({ code, message }) => code === 'OUTDATED_DEPENDENCY' && console.log(message));
+await Promise.all(nodes.map((node) => node.start()));
+await Promise.all(nodes.map((node) => node.waitForLeader()));
+console.log('elected');
+process.exit(0);`;
+
 beforeAll(async () => {
   project.write('package.json', '{ "private": true }');
-  await project.install('bun@1.4.5', 'deno@2.9.6', ...Object.keys(peerDependencies));
+  await project.install('bun@1.5.0', 'deno@2.9.10', ...Object.keys(peerDependencies));
   project.write('leader.mjs', readDocument('README.md').snippets[0]!.code);
+  project.write('websockets.mjs', WEBSOCKETS);
   project.write('one-copy.mjs', ONE_COPY);
   project.write('failed-shutdown.mjs', FAILED_SHUTDOWN);
   project.write('wrong-server.mjs', WRONG_SERVER);
@@ -121,4 +135,10 @@ test('on Bun, a node warns if the thread pool is full', async () => {
   const run = project.start([project.bin('bun'), 'full-thread-pool.mjs']);
   await run.says(/THREAD_POOL_DELAY/);
   expect(run.stdout).toContain('THREAD_POOL_DELAY');
+});
+
+test('on Bun, WebSocketTransport elects a leader, and does not advise upgrading the `ws` that Bun replaces', async () => {
+  const run = project.start([project.bin('bun'), 'websockets.mjs', ...(await freeAddresses(3))]);
+  expect(await run.ends(), run.output).toBe(0);
+  expect(run.stdout).toMatch(/^Bun's built-in replacement for ws .* Use HttpTransport .*\nelected\n$/);
 });

@@ -128,18 +128,47 @@ test.runIf(testsGit && process.platform === 'linux')(
 );
 
 test('the package works with the lowest supported version of each optional peer dependency', async () => {
-  // The `peerDependencies` ranges allow any version of these packages, so that no installation fails.
-  const unrestricted = {
-    croner: '11.0.1',
-    'prom-client': '13.0.0',
-    mysql2: '3.0.0',
+  const versions: Record<string, string> = {
     '@nestjs/common': '10.0.0',
     '@nestjs/core': '10.0.0',
+    '@opentelemetry/api': '1.3.0',
+    croner: '11.0.1',
+    lmdb: '2.8.0',
+    mysql2: '3.0.0',
+    'prom-client': '13.0.0',
+    ws: '8.3.0',
   };
-  const lowest = Object.entries<string>({ ...peerDependencies, ...unrestricted }).map(
-    ([name, range]) => `${name}@${/\d+\.\d+\.\d+/.exec(range)}`,
-  );
+  const lowest = Object.keys(peerDependencies).map((name) => `${name}@${versions[name]}`);
   expect(await installAndRun([...lowest, tarball()], 'peers.mjs')).toBe('replicated');
+});
+
+test.each([
+  [['ws@7.5.10'], 'websocket', 'new subpath.WebSocketTransport()', 'ws 8.3'],
+  [['ws@8.2.3'], 'websocket', 'new subpath.WebSocketTransport()', 'ws 8.3'],
+  [
+    ['@opentelemetry/api@1.2.0'],
+    'opentelemetry',
+    'subpath.exportToOpenTelemetry([])',
+    '@opentelemetry/api 1.3',
+  ],
+  [['prom-client@12.0.0'], 'prometheus', 'subpath.exportToPrometheus([])', 'prom-client 13'],
+  [['@nestjs/common@8', '@nestjs/core@8', 'croner'], 'nestjs', '', '@nestjs/common 9.4'],
+])('the package installs beside %s, which only raftbeat/%s rejects', async (packages, name, use, minimum) => {
+  const project = await install([...packages, tarball()]);
+  for (const load of ['await import', 'createRequire(import.meta.url)']) {
+    const program = `import { createRequire } from 'node:module';
+      ${load}('raftbeat/env');
+      try {
+        const subpath = ${load}('raftbeat/${name}');
+        ${use};
+      } catch ({ code, message }) {
+        console.log(code, message);
+      }`;
+    await writeFile(join(project, 'main.mjs'), program);
+    expect(await run(project, process.execPath, 'main.mjs')).toContain(
+      `UNSUPPORTED raftbeat/${name} requires ${minimum} or later`,
+    );
+  }
 });
 
 test.each(['6.0.0', '99.0.0-next.1'])('the package installs beside NestJS %s', async (nestVersion) => {
