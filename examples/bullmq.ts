@@ -3,7 +3,7 @@
  * once for each address:
  *
  *     export NODE_ENV=development RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
- *     REDIS_URL=redis://127.0.0.1:6379 RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/bullmq.ts
+ *     REDIS_URL=redis://127.0.0.1:6379 RAFTBEAT_ADDRESS=127.0.0.1:7001 node examples/bullmq.ts
  */
 
 import { setInterval } from 'node:timers/promises';

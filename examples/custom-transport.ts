@@ -2,7 +2,7 @@
  * A custom transport: three child processes elect a leader over their IPC channels to the parent. Each
  * subscribes to `MakeLeaderEvent`, and prints the leader.
  *
- *     node --import tsx examples/custom-transport.ts
+ *     node examples/custom-transport.ts
  */
 import { fork } from 'node:child_process';
 import { randomUUID } from 'node:crypto';

@@ -1,7 +1,7 @@
 /**
  * Three replicas with the dashboard, and a nightly job whose last run fails:
  *
- *     node --import tsx examples/dashboard.ts
+ *     node examples/dashboard.ts
  *
  * Open one of the URLs that it prints, enter the token, read the error, and choose "Run again". The replicas
  * share a process and keep their records in memory. In production, each is a process of its own, and the

@@ -2,9 +2,9 @@
  * An Express service with a job that runs on only one instance. Start three instances:
  *
  *     export NODE_ENV=development RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
- *     PORT=3001 RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/express.ts
- *     PORT=3002 RAFTBEAT_ADDRESS=127.0.0.1:7002 node --import tsx examples/express.ts
- *     PORT=3003 RAFTBEAT_ADDRESS=127.0.0.1:7003 node --import tsx examples/express.ts
+ *     PORT=3001 RAFTBEAT_ADDRESS=127.0.0.1:7001 node examples/express.ts
+ *     PORT=3002 RAFTBEAT_ADDRESS=127.0.0.1:7002 node examples/express.ts
+ *     PORT=3003 RAFTBEAT_ADDRESS=127.0.0.1:7003 node examples/express.ts
  *
  * `curl 127.0.0.1:3001` shows the leader. Stop the leader with Ctrl+C, and the job moves to another instance.
  */

@@ -3,7 +3,7 @@
  * own two ports:
  *
  *     export NODE_ENV=development RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
- *     PORT=3001 RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/fastify.ts
+ *     PORT=3001 RAFTBEAT_ADDRESS=127.0.0.1:7001 node examples/fastify.ts
  *
  * `GET /` shows the leader. Followers answer `POST /jobs` with 503. To send these requests to the leader,
  * have your load balancer use `/raft/is-leader` on the raftbeat port as the health check for `POST /jobs`.

@@ -4,7 +4,7 @@
  * SIGSTOP, and resume it with SIGCONT:
  *
  *     export NODE_ENV=development M=127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003
- *     node --import tsx examples/fencing.ts 127.0.0.1:3001 $M redis://127.0.0.1:6379
+ *     node examples/fencing.ts 127.0.0.1:3001 $M redis://127.0.0.1:6379
  *
  * The last argument can also be a `postgres://` URL or the HTTP URL of an S3 object. To keep the demonstration
  * short, the nodes have a 500 ms election timeout, no secret, and no store, so their tokens start again at 1 if

@@ -1,5 +1,5 @@
 // Leader election over RedisTransport, with ioredis 5.4.1 or later. Start it three times, as a, b and c:
-// NODE_ENV=development RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/ioredis.ts
+// NODE_ENV=development RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a node examples/ioredis.ts
 // For Sentinel, also set SENTINELS='[{"host":"10.0.0.1","port":26379}]'. BUS_URL then gives only the primary's
 // credentials and the scheme: rediss:// requires TLS of the primary and of the Sentinels.
 import { Redis } from 'ioredis';

@@ -3,7 +3,7 @@
  * all of them. Start it once for each address, then kill the leader:
  *
  *     export NODE_ENV=development RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
- *     REPORT_CRON='* * * * * *' RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/node-cron.ts
+ *     REPORT_CRON='* * * * * *' RAFTBEAT_ADDRESS=127.0.0.1:7001 node examples/node-cron.ts
  *
  * If you have a database, use `startJobs`, as in postgres/main.mjs.
  */

@@ -3,14 +3,14 @@
  * Meanwhile, the services are killed and restarted one after another. An observer node prints the
  * registrations, and finally checks that no acknowledged order was lost.
  *
- *     node --import tsx examples/registry.ts
+ *     node examples/registry.ts
  */
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Datum, MemoryStore, RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
-import { freeAddresses } from '../src/cli/demo/addresses.ts';
+import { freeAddresses } from './registry/addresses.ts';
 import { Services } from './registry/services.ts';
 
 /** How long each step may take. */

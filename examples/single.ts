@@ -1,7 +1,7 @@
 /**
  * A minimal program: a single in-memory node becomes the leader immediately.
  *
- *     node --import tsx examples/single.ts
+ *     node examples/single.ts
  */
 import { MemoryStore, RaftNode } from 'raftbeat';
 

@@ -1,6 +1,6 @@
 // A TCP transport, checked with `transportContract`. It is not ready for production: it opens a connection per
 // request, accepts messages of any size, and neither encrypts nor authenticates them.
-// Run: npx tsx examples/tcp-transport.ts [ADDRESS,ADDRESS,ADDRESS]
+// Run: node examples/tcp-transport.ts [ADDRESS,ADDRESS,ADDRESS]
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { RaftError, type RaftRequest, type Receive, type RequestOptions, type Transport } from 'raftbeat';

@@ -4,18 +4,20 @@
 // few chunks. The subpaths share those chunks, so no class is defined twice.
 //
 // `dist/cjs` is for loaders that cannot require an ES module, such as Jest. All other loaders get the ES
-// modules, so that a process loads only one copy. package.json arranges this with export conditions that
-// precede `require`: `module` for bundlers, and `module-sync` for Node.
+// modules, so that a process loads only one copy: bundlers through the `module` export condition, and runtimes
+// through the `.cjs` entry points below.
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { basename, posix } from 'node:path';
+import { posix } from 'node:path';
 import { build } from 'rolldown';
-import { tsImport } from 'tsx/esm/api';
+import { statusPage } from './observe/status-page.ts';
+
+/** Matches the path of each relative import in a declaration file that tsc has written. */
+const RELATIVE_IMPORT = /(?<=\b(?:from |import |import\()['"])\.[^'"]+/g;
 
 const { exports, bin, dependencies, peerDependencies } = JSON.parse(readFileSync('package.json', 'utf8'));
 const packages = Object.keys({ ...dependencies, ...peerDependencies });
-const files = Object.values(exports).flatMap((target) => target.default ?? []);
-const libraries = files.map(nameOf);
+const entryPoints = Object.values(exports).filter((target) => target.default !== undefined);
+const libraries = entryPoints.map((target) => nameOf(target.default));
 const programs = [bin.raftbeat, './dist/cli/demo/peer.js'].map(nameOf);
 
 await Promise.all([
@@ -26,18 +28,16 @@ await Promise.all([
 // npx sets this mode only when it first links to a clone, and not after a rebuild.
 chmodSync(bin.raftbeat, 0o755);
 
-for (const name of libraries) {
-  const esm = `${'../'.repeat(name.split('/').length)}${name}.js`;
+// These files are named after their subpaths, so that one wildcard in `typesVersions` finds them all.
+for (const target of entryPoints) {
+  const name = nameOf(target.default);
   // The CommonJS declarations only re-export the ESM declarations. Otherwise a project that both imports and
   // requires the package would see two distinct types for each class. Before 5.8, and under
   // "module": "node16", TypeScript resolves this re-export but reports an error for it.
-  writeFileSync(`dist/cjs/${name}.d.cts`, `// @ts-ignore\nexport * from '${esm}';\n`);
-  // This `.cjs` file is meant for loaders that cannot require an ES module, but a bundler with custom export
-  // conditions can also resolve to it. The file therefore tries the ES module first, and falls back to the
-  // CommonJS build.
+  writeFileSync(target.require.replace(/cjs$/, 'd.cts'), `// @ts-ignore\nexport * from '../${name}.js';\n`);
   writeFileSync(
-    `dist/cjs/${name}.cjs`,
-    `try {\n  module.exports = require('${esm}');\n} catch {\n  module.exports = require('./${basename(name)}-build.cjs');\n}\n`,
+    target.require,
+    `try {\n  module.exports = require('../${name}.js');\n} catch {\n  module.exports = require('./${name}-build.cjs');\n}\n`,
   );
 }
 
@@ -48,17 +48,15 @@ writeFileSync('dist/.npmignore', `*.d.ts\n${shipped.join('')}`);
 
 /** Returns the given modules, and all that their declarations import, directly or not. */
 function reachableFrom(entries) {
-  // `import` would first scan the whole compiler for its exports.
-  const { preProcessFile } = createRequire(import.meta.url)('typescript');
   const names = new Set(entries);
   for (const name of names)
-    for (const { fileName } of preProcessFile(readFileSync(`dist/${name}.d.ts`, 'utf8')).importedFiles)
-      if (fileName.startsWith('.')) names.add(nameOf(posix.join('dist', posix.dirname(name), fileName)));
+    for (const path of readFileSync(`dist/${name}.d.ts`, 'utf8').match(RELATIVE_IMPORT) ?? [])
+      names.add(nameOf(posix.join('dist', posix.dirname(name), path)));
   return [...names];
 }
 
 function nameOf(file) {
-  return posix.relative('dist', file).slice(0, -'.js'.length);
+  return posix.relative('dist', file).replace(/\.[jt]s$/, '');
 }
 
 function bundle(names, format, dir, suffix) {
@@ -97,8 +95,7 @@ function bundle(names, format, dir, suffix) {
 }
 
 /** Inlines the status page, so that it is not read from disk at run time. */
-async function load(file) {
+function load(file) {
   if (!file.endsWith('status-page.ts')) return null;
-  const { statusPage } = await tsImport('./observe/status-page.ts', import.meta.url);
   return `export const statusPage = () => ${JSON.stringify(statusPage())};`;
 }

@@ -84,7 +84,7 @@ const PARTS: Readonly<Record<string, Part>> = {
       'publint --strict TARBALL',
       'attw TARBALL',
       'size-limit',
-      'node --import tsx test/compat/package/installed/run.ts',
+      'node test/compat/package/installed/run.ts',
       tests('compat/package'),
     ],
   },
@@ -118,7 +118,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   darwin: {
     about: 'the store tests on an imitation of macOS, without /proc',
     minutes: 1,
-    commands: ['node --import tsx test/compat/darwin/run.ts'],
+    commands: ['node test/compat/darwin/run.ts'],
   },
   windows: {
     about: 'the packed package on Node for Windows, under Wine',
@@ -183,7 +183,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     about: 'the tests of the optional peers and client libraries, on their newest releases',
     needs: 'the servers of brokers, replicas and records',
     minutes: 15,
-    commands: ['node --import tsx test/compat/newest/run.ts'],
+    commands: ['node test/compat/newest/run.ts'],
   },
   browser: {
     about:
@@ -228,9 +228,9 @@ const PARTS: Readonly<Record<string, Part>> = {
       'npm run --silent sim -- --seeds 8',
       'npm run --silent model -- --terms 1',
       'npm run --silent traces',
-      'node --import tsx test/stress/soak/run.ts --minutes 0',
+      'node test/stress/soak/run.ts --minutes 0',
       // It reads CPU times from /proc.
-      ...(process.platform === 'linux' ? ['node --import tsx test/stress/security/run.ts --rounds 1'] : []),
+      ...(process.platform === 'linux' ? ['node test/stress/security/run.ts --rounds 1'] : []),
     ],
   },
   simulation: {
@@ -266,7 +266,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     about:
       'mutation testing of the core, the node, jobs, HTTP authentication, buses, schedules, operator actions, replicas, fromEnv and NestJS',
     minutes: 180,
-    commands: ['node --import tsx test/verification/mutation/run.ts'],
+    commands: ['node test/verification/mutation/run.ts'],
   },
   chaos: {
     about: 'chaos and soak tests with real processes',
@@ -278,7 +278,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     about: 'a short run of each benchmark',
     needs: 'etcd-server, redis-server and iproute2 for comparisons',
     minutes: 4,
-    commands: ['node --import tsx test/bench/run.ts'],
+    commands: ['node test/bench/run.ts'],
   },
 };
 

@@ -49,7 +49,7 @@ jobs:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - run: npm ci
       - run: npm run api
-      - run: npx tsx test/docs/draw-dashboard.ts
+      - run: node test/docs/draw-dashboard.ts
       - run: npm run chaos -- --minutes 0.5
   # This job needs the runner's Docker engine, so it does not run in a container.
   compose:
@@ -92,4 +92,4 @@ jobs:
         with:
           node-version: 26
       - run: npm ci
-      - run: npx tsx test/verification/mutation/run.ts --part ${{ matrix.part }}
+      - run: node test/verification/mutation/run.ts --part ${{ matrix.part }}

@@ -41,7 +41,7 @@ jobs:
       - run: npm audit --omit=dev --include=prod
       - run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
       - run: npm pack
-      - run: npx tsx test/compat/package/sbom.ts > sbom.cdx.json
+      - run: node test/compat/package/sbom.ts > sbom.cdx.json
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: release

@@ -1,6 +1,6 @@
 // An autoscaled service: the leader runs a job, and any replica accepts POST /close-books and forwards it to
 // the leader. During a handover, it briefly answers 502 or 503, so callers must retry.
-// Start several: DATABASE_URL=postgres://localhost/billing PORT=3001 npx tsx examples/deployment/replica.ts
+// Start several: DATABASE_URL=postgres://localhost/billing PORT=3001 node examples/deployment/replica.ts
 import { createServer, type IncomingMessage } from 'node:http';
 import { isIPv6 } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';

@@ -2,7 +2,7 @@
  * The program that the Kubernetes StatefulSet, Compose and pm2 files in this folder run. Those files
  * configure the program with `RAFTBEAT_` variables. To try it as a single process:
  *
- *     RAFTBEAT_MEMBERS=local RAFTBEAT_DATA_DIR=$(mktemp -d) node --import tsx examples/deployment/service.ts
+ *     RAFTBEAT_MEMBERS=local RAFTBEAT_DATA_DIR=$(mktemp -d) node examples/deployment/service.ts
  */
 import { fromEnv } from 'raftbeat/env';
 

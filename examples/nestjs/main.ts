@@ -1,5 +1,6 @@
 /**
- * A NestJS service with a cron job, an interval and a poller on one instance. Start it once for each address:
+ * A NestJS service with a cron job, an interval and a poller on one instance.
+ * Node cannot run decorators, so install `tsx`. Then start it once for each address:
  *
  *     export TSX_TSCONFIG_PATH=examples/nestjs/tsconfig.json REPORT_CRON='* * * * * *'
  *     export NODE_ENV=development RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003

@@ -1,5 +1,5 @@
 // Leader election over MQTT, with mqtt.js 5. Start it three times, as a, b and c:
-// NODE_ENV=development RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/pubsub/mqtt.ts
+// NODE_ENV=development RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a node examples/pubsub/mqtt.ts
 import mqtt from 'mqtt';
 import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';

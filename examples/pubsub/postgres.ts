@@ -1,5 +1,5 @@
 // Leader election over PostgreSQL's LISTEN and NOTIFY, with pg 8. Start it three times, as a, b and c:
-// NODE_ENV=development RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/pubsub/postgres.ts
+// NODE_ENV=development RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a node examples/pubsub/postgres.ts
 import pg from 'pg';
 import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';

@@ -1,5 +1,5 @@
 // Leader election over RabbitMQ, with amqplib 2. Start it three times, as a, b and c:
-// NODE_ENV=development RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/pubsub/rabbitmq.ts
+// NODE_ENV=development RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a node examples/pubsub/rabbitmq.ts
 import { type Channel, type ChannelModel, connect } from 'amqplib';
 import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';

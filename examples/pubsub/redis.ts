@@ -1,5 +1,5 @@
 // Leader election over Redis pub/sub, with node-redis 5. Start it three times, as a, b and c:
-// NODE_ENV=development RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/pubsub/redis.ts
+// NODE_ENV=development RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a node examples/pubsub/redis.ts
 import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 import { createClient } from 'redis';

@@ -3,7 +3,7 @@
  * failover. Run this in three terminals, with the ports 7001, 7002 and 7003:
  *
  *     export NODE_ENV=development RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
- *     PORT=7001 RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/recipes/call-leader.ts
+ *     PORT=7001 RAFTBEAT_ADDRESS=127.0.0.1:7001 node examples/recipes/call-leader.ts
  *
  * Then call any of the nodes, as in `curl -X POST 127.0.0.1:7002/close-books`.
  *

@@ -2,7 +2,7 @@
  * A shutdown library such as close-with-grace calls one function for both signals and uncaught errors. Use it
  * instead of your own handlers, and tell `stop()` which of the two it was.
  *
- *     NODE_ENV=development node --import tsx examples/recipes/close-with-grace.ts
+ *     NODE_ENV=development node examples/recipes/close-with-grace.ts
  */
 import closeWithGrace from 'close-with-grace';
 import { fromEnv } from 'raftbeat/env';

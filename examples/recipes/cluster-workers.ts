@@ -2,7 +2,7 @@
  * Graceful shutdown under `node:cluster`. A deploy signals only the primary, and if the primary exits, Node.js ends
  * its workers at once. This primary passes the signal on, and waits for its workers.
  *
- *     NODE_ENV=development node --import tsx examples/recipes/cluster-workers.ts
+ *     NODE_ENV=development node examples/recipes/cluster-workers.ts
  *
  * In production, give each worker its own `FileStore`. If your primary replaces workers that exit, it must stop
  * doing so after the signal.

@@ -3,7 +3,7 @@
 // requests that are meant for another id. It needs a secret even in development, because a lookup could
 // return a remote address:
 //
-//   NODE_ENV=development RAFTBEAT_SECRET=$(openssl rand -hex 32) npx tsx examples/recipes/discovery.ts
+//   NODE_ENV=development RAFTBEAT_SECRET=$(openssl rand -hex 32) node examples/recipes/discovery.ts
 import { Discovery } from 'raftbeat/discovery';
 import { fromEnv } from 'raftbeat/env';
 

@@ -8,6 +8,8 @@
  * A row stays due until it has been sent, so downtime or an error only delays it. A failing row does not hold up
  * the others, and the dashboard shows its error. A crash between sending and the UPDATE sends that row again, so
  * use `id` and `due` as the idempotency key.
+ *
+ *     DATABASE_URL=postgres://localhost/billing node examples/recipes/due-rows.mjs
  */
 import { Cron } from 'croner';
 import pg from 'pg';

@@ -1,6 +1,8 @@
 // Runs a job in every process, beside the replica that runs your shared jobs. The label tells the two apart
 // in logs. Export only the shared replica's metrics: this one always leads, so it would count as another
 // leader in `raftbeat_leader`.
+//
+//   node examples/recipes/every-process.ts
 import { hostname } from 'node:os';
 import { startJobs } from 'raftbeat/jobs';
 import { inMemory } from 'raftbeat/replicas';

@@ -1,6 +1,6 @@
 // Checks a recorded history of registry calls, for example from a test of your own transport or store.
 //
-//   npx tsx examples/recipes/linearizability.ts
+//   node examples/recipes/linearizability.ts
 import { checkLinearizable } from 'raftbeat/testing';
 
 // Give each call its start time, its end time and its result. If its outcome is unknown, set `return` to null.

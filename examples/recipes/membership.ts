@@ -1,5 +1,7 @@
 // Adds a node to a cluster with a registry, makes it a voter, and removes it again. Each change is retried on
 // `BUSY`, which can mean that the previous change has not committed, or that the new node has not caught up.
+//
+//   NODE_ENV=development node examples/recipes/membership.ts
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MemoryNetwork, MemoryStore, RaftError, RaftNode } from 'raftbeat';
 

@@ -2,7 +2,7 @@
  * One election per role, for jobs that must not affect each other. Jobs that share an election move together, so
  * a mailer that fails everywhere can keep a poller on a broken instance. Here, each job moves by itself.
  *
- *     DATABASE_URL=postgres://localhost/billing node --import tsx examples/recipes/roles.ts
+ *     DATABASE_URL=postgres://localhost/billing node examples/recipes/roles.ts
  *
  * - Start a role only in the processes that register its jobs. Any other process could lead it, and run nothing.
  * - Store the highest fencing token per role. With one stored token, the highest would lock the other roles out.

@@ -1,4 +1,6 @@
 // Checks an implementation of `RaftStore`. Put your class in place of `FileStore`.
+//
+//   NODE_ENV=development node examples/recipes/store-contract.ts
 import { mkdtemp, rm } from 'node:fs/promises';
 import { FileStore } from 'raftbeat/file';
 import { type StorePlace, storeContract } from 'raftbeat/testing';

@@ -9,6 +9,8 @@
  * `execSync`. An instance that is blocked or cannot reach the database for about 5 s loses its lease, and another
  * starts the same work. A longer `leaderTimeoutMs` for `startup` tolerates more, but also makes the first start
  * and a failover take that long.
+ *
+ *     DATABASE_URL=postgres://localhost/billing node examples/recipes/work-at-startup.mjs
  */
 import pg from 'pg';
 import { inPostgres, Replica } from 'raftbeat/replicas';

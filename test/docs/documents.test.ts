@@ -90,7 +90,9 @@ describe.each(DOCUMENTS)('$path', (document) => {
     expect(
       captures(/npm run (?:--silent )?(\w+)/g).filter((script) => !Object.hasOwn(scripts, script)),
     ).toEqual([]);
-    expect(captures(/npx tsx ([\w./-]+)/g).filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+    expect(
+      captures(/\bnode ((?:test|examples)\/[\w./-]+)/g).filter((path) => !existsSync(join(ROOT, path))),
+    ).toEqual([]);
     expect(
       captures(/(?:cp|npm install) \S*raftbeat-(\S+)\.tgz/g).filter((named) => named !== version),
     ).toEqual([]);

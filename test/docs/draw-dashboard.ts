@@ -1,12 +1,12 @@
-// Takes the manual's screenshot of the dashboard: npx tsx test/docs/draw-dashboard.ts
+// Takes the manual's screenshot of the dashboard: node test/docs/draw-dashboard.ts
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { dashboard } from 'raftbeat/dashboard';
-import { Replica } from 'raftbeat/replicas';
-import { type ScheduleContext, type ScheduleOptions, schedule } from 'raftbeat/schedule';
-import { MemoryRecord } from 'raftbeat/testing';
+import { dashboard } from '../../src/observe/dashboard.ts';
+import { Replica } from '../../src/replicas/index.ts';
+import { type ScheduleContext, type ScheduleOptions, schedule } from '../../src/schedule/index.ts';
+import { MemoryRecord } from '../../src/testing/index.ts';
 import { closeBrowser, openPage } from '../support/servers/chromium.ts';
 import { World } from '../support/virtual/time.ts';
 

@@ -1,7 +1,7 @@
-// Records a failover of three real nodes on virtual time, and draws it for the README: npx tsx test/docs/draw-failover.ts
+// Records a failover of three real nodes on virtual time, and draws it for the README: node test/docs/draw-failover.ts
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { RaftNode } from 'raftbeat';
+import { RaftNode } from '../../src/index.ts';
 import { Network, TestTransport } from '../support/virtual/network.ts';
 import { World } from '../support/virtual/time.ts';
 

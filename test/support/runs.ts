@@ -66,19 +66,19 @@ export class Run implements AsyncDisposable {
   }
 }
 
-/** Returns the `NODE_ENV` that the commands in an example's header comment set, to replace that of the test. */
-export function exampleEnv(example: string): NodeJS.ProcessEnv {
-  const [header = ''] = readFileSync(join(ROOT, 'examples', example), 'utf8').split(/^import /m);
-  return { NODE_ENV: /\bNODE_ENV=(\w+)/.exec(header)?.[1] };
+function headerOf(example: string): string {
+  return readFileSync(join(ROOT, 'examples', example), 'utf8').split(/^import /m)[0]!;
 }
 
-/** Runs an example with the command in its header comment. It imports the build, which loads faster than `src`. */
+/** Returns the `NODE_ENV` that the commands in an example's header comment set, to replace that of the test. */
+export function exampleEnv(example: string): NodeJS.ProcessEnv {
+  return { NODE_ENV: /\bNODE_ENV=(\w+)/.exec(headerOf(example))?.[1] };
+}
+
+/** Runs an example with the command in its header comment. It imports the build. */
 export function runExample(example: string, args: readonly string[] = [], env: NodeJS.ProcessEnv = {}): Run {
-  return new Run(['--import', 'tsx', `examples/${example}`, ...args], {
-    TSX_TSCONFIG_PATH: 'test/support/tsconfig.examples.json',
-    ...exampleEnv(example),
-    ...env,
-  });
+  const flags = /\bnode (--.+) examples\//.exec(headerOf(example))?.[1]?.split(' ') ?? [];
+  return new Run([...flags, `examples/${example}`, ...args], { ...exampleEnv(example), ...env });
 }
 
 /**

@@ -1,5 +1,7 @@
 // A script that imports the service's module. Run it with ROLE=script. It must stop the replica before it
 // ends the pool, or the lease's connection keeps the process alive.
+//
+//   ROLE=script DATABASE_URL=postgres://localhost/billing node examples/recipes/script/migrate.ts
 import { jobs, pool } from './app.ts';
 
 try {

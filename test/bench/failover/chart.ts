@@ -1,5 +1,5 @@
 // Draws the manual's chart from the results of `failover`:
-// npx tsx test/bench/failover/chart.ts RESULTS.json... > src/docs/benchmarks.svg
+// node test/bench/failover/chart.ts RESULTS.json... > src/docs/benchmarks.svg
 import { readFileSync } from 'node:fs';
 import { median } from '../statistics.ts';
 import type { Trials } from './candidate.ts';

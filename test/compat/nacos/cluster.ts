@@ -19,8 +19,6 @@ const REQUEST_TIMEOUT_MS = 10_000;
  * reordered.
  */
 const DISKS = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
-/** An optional build of raftbeat to test instead of the source code in this repository. */
-const { NACOS_PEER_DIST = '' } = process.env;
 
 /** A cluster of raftbeat nodes and emulated Nacos peers, each with its own process and store. */
 export class MixedCluster implements AsyncDisposable {
@@ -51,9 +49,7 @@ export class MixedCluster implements AsyncDisposable {
     await Promise.all(
       ips.map(async (ip) => {
         const program = fileURLToPath(new URL(`${this.kindOf(ip)}.ts`, import.meta.url));
-        const child = fork(program, [ip, this.ips.join(), this.#diskOf(ip), NACOS_PEER_DIST], {
-          execArgv: ['--import', 'tsx'],
-        });
+        const child = fork(program, [ip, this.ips.join(), this.#diskOf(ip)]);
         this.#running.set(ip, child);
         child.on('message', (message: string | { warning: { code: string } }) => {
           if (typeof message === 'object') this.warnings.push(message.warning.code);

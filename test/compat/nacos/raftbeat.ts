@@ -1,19 +1,11 @@
-/**
- * A raftbeat node: `raftbeat.ts IP MEMBERS FOLDER [DIST]`. DIST selects a build to use instead of the source.
- */
-import { join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
+// A raftbeat node: `raftbeat.ts IP MEMBERS FOLDER`.
+import { join } from 'node:path';
+import { RaftNode } from '../../../src/index.ts';
+import { FileStore } from '../../../src/stores/file/file.ts';
+import { NacosDatumFiles, NacosTransport } from '../../../src/transports/nacos/nacos.ts';
 import { endWithParent } from '../../support/parent.ts';
 
-const [ip = '', members = '', folder = '', dist = ''] = process.argv.slice(2);
-const load = (name: string, built: string) =>
-  import(dist === '' ? name : pathToFileURL(resolve(dist, built)).href);
-const { RaftNode } = (await load('raftbeat', 'index.js')) as typeof import('raftbeat');
-const { FileStore } = (await load('raftbeat/file', 'stores/file.js')) as typeof import('raftbeat/file');
-const { NacosDatumFiles, NacosTransport } = (await load(
-  'raftbeat/nacos',
-  'transports/nacos.js',
-)) as typeof import('raftbeat/nacos');
+const [ip = '', members = '', folder = ''] = process.argv.slice(2);
 
 const raft = new RaftNode({
   ip,

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { build } from 'esbuild';
@@ -72,9 +73,23 @@ test('if only some entry points need a dependency, package.json declares it as a
   );
 });
 
-test('`typesVersions` lists every subpath, because TypeScript 5 ignores `exports` under "module": "commonjs"', () => {
-  const subpaths = entries.filter((name) => name !== '.');
-  expect(typesVersions).toEqual({
-    '*': Object.fromEntries(subpaths.map((name) => [name.slice('./'.length), [exports[name].types]])),
-  });
+test('no optional peer dependency has a range, which would block an installation that never loads it', () => {
+  expect(new Set(Object.values(peerDependencies))).toEqual(new Set(['*']));
 });
+
+test('`typesVersions` finds every subpath, because TypeScript 5 ignores `exports` under "module": "commonjs"', () => {
+  const [pattern] = typesVersions['*']['*'];
+  for (const name of entries.filter((each) => each !== '.'))
+    expect(pattern.replace('*', name.slice('./'.length))).toBe(
+      exports[name].require.replace(/cjs$/, 'd.cts'),
+    );
+});
+
+test.each(entries.filter((name) => !(name in OPTIONAL) || name === './websocket'))(
+  'importing %s does not load undici',
+  (name) => {
+    const program = `await import('${name.replace('.', 'raftbeat')}'); console.log(process.moduleLoadList.join())`;
+    const loaded = execFileSync(process.execPath, ['--input-type=module', '--eval', program], { cwd: root });
+    expect(String(loaded)).toMatch(/^(?!.*undici).*NativeModule/);
+  },
+);

@@ -44,8 +44,8 @@ test('packing for a test leaves the build alone, because other tests are using i
 test('the package contains exactly the declarations that the compiler reaches from the entry points', () => {
   const isDeclaration = (path: string): boolean => /\.d\.c?ts$/.test(path);
   const entries = leaves(exports)
-    .filter(isDeclaration)
-    .map((path) => root + path);
+    .filter((path) => path.endsWith('js'))
+    .map((path) => root + path.replace(/\.(c?)js$/, '.d.$1ts'));
   const reached = ts
     .createProgram(entries, { module: ts.ModuleKind.NodeNext, noLib: true, types: [] })
     .getSourceFiles()
@@ -96,7 +96,7 @@ test.each(Object.keys(exports).filter((name) => name !== './package.json'))(
   async (name) => {
     const [esm, cjs] = [
       root + exports[name].default,
-      root + exports[name].require.default.replace('.cjs', '-build.cjs'),
+      root + exports[name].default.replace(/dist\/(.*)\.js$/, 'dist/cjs/$1-build.cjs'),
     ];
     expect(Object.keys(createRequire(root)(cjs)).sort()).toEqual(Object.keys(await import(esm)).sort());
     expect(readFileSync(cjs, 'utf8')).toMatch(/^"use strict";/);

@@ -1,7 +1,7 @@
 /**
  * Prints a CycloneDX bill of materials of the runtime dependencies in the lock file.
  *
- *     npx tsx test/compat/package/sbom.ts
+ *     node test/compat/package/sbom.ts
  */
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
 
 const NPM_SCRIPT = /\bnpm (?:run (?:--silent )?([a-z][\w:-]*)|(test|start)\b)/g;
-const SCRIPT_FILE = /\b(?:tsx|node|bash|sh) (?:--\S+ )*(?:\.\/)?([\w./-]+\.(?:[cm]?[jt]s|sh))\b/g;
+const SCRIPT_FILE = /\b(?:node|bash|sh) (?:--\S+ )*(?:\.\/)?([\w./-]+\.(?:[cm]?[jt]s|sh))\b/g;
 
 /** Returns the names of the npm scripts, and the paths of the files, that the commands in `text` start. */
 function scriptsIn(text: string): readonly string[] {
@@ -26,8 +26,7 @@ test.each(scriptsIn(read('test/README.md')))('.ci/run or the nightly workflow st
 test.each([
   ['Run `npm run new-check -- --fast`, then `npm test`.', ['new-check', 'test']],
   ['SEEDS=1 npm run --silent sim', ['sim']],
-  ['npx tsx test/new/run.ts [--minutes N]', ['test/new/run.ts']],
-  ['node --import tsx test/new/run.ts', ['test/new/run.ts']],
+  ['node test/new/run.ts [--minutes N]', ['test/new/run.ts']],
   ['node --expose-gc ./test/new.mjs', ['test/new.mjs']],
   ['# npm run sim\n  // npm run model', []],
 ])('the text %j starts %j', (text, scripts) => {

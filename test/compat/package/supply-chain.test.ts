@@ -40,7 +40,7 @@ test('every install script is denied, so that npm ci does not warn about it', ()
 });
 
 test('the bill of materials lists the runtime dependencies with their hashes', () => {
-  const script = ['--import', 'tsx', 'test/compat/package/sbom.ts'];
+  const script = ['test/compat/package/sbom.ts'];
   const { metadata, components } = JSON.parse(
     execFileSync(process.execPath, script, { cwd: root, encoding: 'utf8' }),
   );

@@ -17,8 +17,8 @@ const { engines, version } = JSON.parse(readFileSync(join(ROOT, 'package.json'),
 const GROUPS: readonly string[] = ci.run.strategy.matrix.group;
 const VERIFY = 'run --silent verify -- ';
 
-const tsx = (...args: readonly string[]) =>
-  spawnSync(process.execPath, ['--import', 'tsx', ...args], { cwd: ROOT, encoding: 'utf8' });
+const node = (...args: readonly string[]) =>
+  spawnSync(process.execPath, [...args], { cwd: ROOT, encoding: 'utf8' });
 
 /** Runs `.ci/run` with an `npm` that only prints its arguments. */
 async function dryRun(...args: readonly string[]) {
@@ -64,7 +64,7 @@ describe('.ci/run', () => {
 });
 
 test('the workflows run every part of npm run verify, except windows', async () => {
-  const existing = tsx('test/verify.ts').stdout.match(/(?<=^ {2})[\w-]+/gm) ?? [];
+  const existing = node('test/verify.ts').stdout.match(/(?<=^ {2})[\w-]+/gm) ?? [];
   const run = [
     ...(await dryRun('--full')).parts,
     ...nightly.verify.strategy.matrix.part,
@@ -129,7 +129,7 @@ test('only the nightly workflow tries new seeds', async () => {
 });
 
 test('the nightly workflow runs every part of mutation testing', () => {
-  const { status, stderr } = tsx('test/verification/mutation/run.ts', '--part', 'none');
+  const { status, stderr } = node('test/verification/mutation/run.ts', '--part', 'none');
   expect(status).toBe(2);
   expect(nightly.mutation.strategy.matrix.part).toEqual(/the parts are (.+)/.exec(stderr)?.[1]?.split(', '));
 });
@@ -151,7 +151,7 @@ test.each([
 ])('%s with FAIL_ON_SKIP="%s" exits with %i', (name, value, status, text) => {
   const program = `(await import('./test/support/skips.ts')).${name}('some tests')`;
   const setting = `process.env.FAIL_ON_SKIP = '${value}'`;
-  expect(tsx('--input-type=module', '--eval', `${setting}; ${program}`)).toMatchObject({
+  expect(node('--input-type=module', '--eval', `${setting}; ${program}`)).toMatchObject({
     status,
     stderr: expect.stringContaining(text),
   });

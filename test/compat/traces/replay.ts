@@ -1,3 +1,5 @@
+import { Lease } from '../../../src/core/lease.ts';
+import { isInstanceListKey } from '../../../src/core/nacos/keys.ts';
 import {
   type Dues,
   type NacosDatum,
@@ -12,9 +14,7 @@ import {
   RaftPeer,
   RaftPeerSet,
   type RaftRequest,
-} from 'raftbeat';
-import { Lease } from '../../../src/core/lease.ts';
-import { isInstanceListKey } from '../../../src/core/nacos/keys.ts';
+} from '../../../src/index.ts';
 import { decodePeerReply } from '../../../src/wire/decode.ts';
 import { decodeNacosDatumsReply } from '../../../src/wire/nacos.ts';
 import type { ProxyReply, Step } from './format.ts';

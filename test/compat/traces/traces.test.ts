@@ -131,7 +131,7 @@ describe('npm run traces', () => {
   const folder = mkdtempSync(join(tmpdir(), 'raftbeat-traces-'));
   afterAll(() => rmSync(folder, { recursive: true }));
   const run = (...files: string[]) => {
-    const args = ['--import', 'tsx', 'test/compat/traces/run.ts', ...files];
+    const args = ['test/compat/traces/run.ts', ...files];
     const { status, stdout } = spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });
     return { status, last: stdout.trimEnd().split('\n').at(-1) };
   };

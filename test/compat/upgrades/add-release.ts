@@ -1,6 +1,6 @@
 // Copies a packed release into this folder, with only its manifest, ES modules and type declarations.
 //
-//   npx tsx test/compat/upgrades/add-release.ts raftbeat-VERSION.tgz
+//   node test/compat/upgrades/add-release.ts raftbeat-VERSION.tgz
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -15,7 +15,7 @@ afterAll(closeBrowser);
 
 async function startReplica(env: NodeJS.ProcessEnv) {
   const origin = `http://${await freeAddress()}`;
-  const args = ['--import', 'tsx', 'test/integration/browser/replica.ts'];
+  const args = ['test/integration/browser/replica.ts'];
   const run = new Run(args, { ...env, PORT: new URL(origin).port, RAFTBEAT_UI_TOKEN: TOKEN });
   onTestFinished(() => run[Symbol.asyncDispose]());
   await run.says(/listening/);

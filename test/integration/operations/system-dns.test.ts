@@ -16,7 +16,7 @@ test.runIf(canRun)('DNS discovery picks up changes to resolv.conf, including sea
   const folder = mkdtempSync(join(tmpdir(), 'raftbeat-dns-'));
   try {
     const program = fileURLToPath(new URL('own-dns.ts', import.meta.url));
-    const run = [process.execPath, '--import', 'tsx', program, join(folder, 'resolv.conf')];
+    const run = [process.execPath, program, join(folder, 'resolv.conf')];
     const command = [...OWN_MACHINE, 'ip link set lo up && exec "$0" "$@"', ...run];
     const { stdout } = await promisify(execFile)('unshare', command);
     expect(JSON.parse(stdout)).toEqual([[], ['10.0.0.1:7001'], ['10.0.0.1:7001']]);

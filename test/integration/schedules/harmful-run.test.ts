@@ -21,7 +21,7 @@ async function afterCancel() {
   cleanups.push(end, () => Promise.all([admin.end(), pool.end()]));
   await admin.connect();
   await admin.query('CREATE TABLE orders AS SELECT generate_series(1, 100); SELECT pg_advisory_lock(7)');
-  const worker = new Run(['--import', 'tsx', 'test/integration/schedules/harmful-run.ts', url]);
+  const worker = new Run(['test/integration/schedules/harmful-run.ts', url]);
   let mayLead = false;
   const jobs = await startJobs({
     record: inPostgres(pool, 'shop', { schema: 'public' }),

@@ -1,4 +1,4 @@
-import { checkLinearizable, type RegistryOperation } from 'raftbeat/testing';
+import { checkLinearizable, type RegistryOperation } from '../../../src/testing/index.ts';
 import type { ChaosReport } from './chaos-run.ts';
 import type { Line } from './records.ts';
 import { FORGED_TERM, LEADER_TIMEOUT_MS } from './settings.ts';

@@ -1,5 +1,5 @@
 // Measures how long expensive requests block a node's event loop, and how much memory they use.
-//   npx tsx test/stress/security/run.ts [--only TEXT] [--rounds N]
+//   node test/stress/security/run.ts [--only TEXT] [--rounds N]
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { parseArgs } from 'node:util';
@@ -17,7 +17,7 @@ const rows: object[] = [];
 for (const over of ['http', 'host', 'websocket', 'nacos'] as const) {
   const attacks = COSTLY_INPUTS.filter((attack) => attack.over === over && attack.name.includes(values.only));
   if (attacks.length === 0) continue;
-  const target = fork(new URL('target.ts', import.meta.url), [over], { execArgv: ['--import', 'tsx'] });
+  const target = fork(new URL('target.ts', import.meta.url), [over]);
   const [ip] = (await once(target, 'message')) as [string];
   for (const attack of attacks) rows.push(await measure(attack, target, ip));
   target.disconnect();

@@ -1,9 +1,9 @@
-import { BroadcastTransport } from 'raftbeat/broadcast';
-import { ClusterHub, ClusterTransport } from 'raftbeat/cluster';
-import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
-import { NacosTransport } from 'raftbeat/nacos';
-import { WebSocketTransport } from 'raftbeat/websocket';
 import type { Transport } from '../../../src/runtime/transport.ts';
+import { BroadcastTransport } from '../../../src/transports/broadcast.ts';
+import { ClusterHub, ClusterTransport } from '../../../src/transports/cluster.ts';
+import { HttpTransport, type HttpTransportOptions } from '../../../src/transports/http/http.ts';
+import { NacosTransport } from '../../../src/transports/nacos/nacos.ts';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.ts';
 import { freeAddress } from '../../support/ports.ts';
 import { MEDIUMS, type Medium } from '../../support/servers/brokers.ts';
 import { Server } from '../../support/servers/server.ts';

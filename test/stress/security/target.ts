@@ -1,11 +1,11 @@
 // Runs a node in its own process, and reports the CPU time and memory that it spends on each input.
-//   node --import tsx target.ts TRANSPORT
+//   node target.ts TRANSPORT
 import { openSync, readSync } from 'node:fs';
-import { MemoryGroupStore, type NacosDatumStore, RaftNode, type RaftStore } from 'raftbeat';
-import { RaftHost } from 'raftbeat/host';
-import { HttpTransport } from 'raftbeat/http';
-import { NacosTransport } from 'raftbeat/nacos';
-import { WebSocketTransport } from 'raftbeat/websocket';
+import { RaftHost } from '../../../src/host/host.ts';
+import { MemoryGroupStore, type NacosDatumStore, RaftNode, type RaftStore } from '../../../src/index.ts';
+import { HttpTransport } from '../../../src/transports/http/http.ts';
+import { NacosTransport } from '../../../src/transports/nacos/nacos.ts';
+import { WebSocketTransport } from '../../../src/transports/websocket/websocket.ts';
 import { endWithParent } from '../../support/parent.ts';
 import { freeAddress } from '../../support/ports.ts';
 
@@ -26,8 +26,6 @@ const TRANSPORTS = {
   websocket: WebSocketTransport,
   nacos: NacosTransport,
 };
-// The source maps that tsx enables make Node's own errors ten times slower.
-process.setSourceMapsEnabled(false);
 const name = process.argv[2] as keyof typeof TRANSPORTS;
 /**
  * The interval between memory samples. Sampling on every event loop turn would cost more than the turn

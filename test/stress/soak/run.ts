@@ -1,5 +1,5 @@
 // Checks each transport for resource leaks under writes and leader changes.
-// npx tsx test/stress/soak/run.ts [--minutes N] [--json FILE]
+// node test/stress/soak/run.ts [--minutes N] [--json FILE]
 // `--minutes 0` only checks that the command works. It ends while the heap is still warming up, so it judges no trend.
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';

@@ -1,4 +1,10 @@
-import { RaftError, type RaftRequest, type Receive, type RequestOptions, type Transport } from 'raftbeat';
+import {
+  RaftError,
+  type RaftRequest,
+  type Receive,
+  type RequestOptions,
+  type Transport,
+} from '../../../src/index.ts';
 import { LATENCY } from '../constants.ts';
 import { clone } from './clone.ts';
 import { type Fault, failing } from './fault.ts';

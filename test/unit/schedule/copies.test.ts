@@ -7,7 +7,7 @@ import { A } from '../../support/constants.ts';
 import { elected } from '../../support/schedules/service.ts';
 
 test('controlSchedule() gives a clear error for a schedule registered through another installed copy of raftbeat', async () => {
-  const other = createRequire(import.meta.url)('../../../dist/cjs/schedule/index.cjs');
+  const other = createRequire(import.meta.url)('../../../dist/cjs/schedule.cjs');
   const raft = new RaftNode({ ip: 'a', registry: true });
   cleanups.push(() => raft.stop());
   await raft.start();

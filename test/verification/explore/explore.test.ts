@@ -35,7 +35,7 @@ async function run(args: string) {
 }
 
 const command = (args: string) =>
-  spawnSync(process.execPath, ['--import', 'tsx', 'test/verification/explore/run.ts', ...args.split(' ')], {
+  spawnSync(process.execPath, ['test/verification/explore/run.ts', ...args.split(' ')], {
     encoding: 'utf8',
   });
 
