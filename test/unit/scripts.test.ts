@@ -1,6 +1,8 @@
 // Node ignores tsconfig's `paths`, so in a script `raftbeat` means the last build, which can be stale. A script that
 // also imported the source would get two copies of each class.
-import { globSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
+import { stripTypeScriptTypes } from 'node:module';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { expect, test } from 'vitest';
@@ -35,4 +37,17 @@ test('the scripts that Node runs directly import the source, and never the build
   );
   expect(entryPoints.length).toBeGreaterThan(15);
   expect(importsBuild.map(([file]) => file)).toEqual([]);
+});
+
+// Node's parser rejects some valid TypeScript, such as the `in` operator in the default value of a parameter.
+test('Node can strip the types of every source file', () => {
+  const failures = globSync('src/**/*.ts', { cwd }).flatMap((file) => {
+    try {
+      stripTypeScriptTypes(readFileSync(join(cwd, file), 'utf8'));
+      return [];
+    } catch (error) {
+      return `${file}: ${error}`;
+    }
+  });
+  expect(failures).toEqual([]);
 });

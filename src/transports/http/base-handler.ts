@@ -145,12 +145,12 @@ type ErrorFields = Pick<ErrorReply, 'code' | 'message'>;
  * @param status defaults to 200. For an error reply, the default is the HTTP status that matches the error
  *   code
  */
-export function jsonResponse(
-  reply: RaftReply,
-  status: number = 'code' in reply ? statusOf(reply.code) : 200,
-  type: string = CONTENT_TYPE,
-): HttpReply {
-  return { status, type, body: JSON.stringify(reply) };
+export function jsonResponse(reply: RaftReply, status?: number, type: string = CONTENT_TYPE): HttpReply {
+  return {
+    status: status ?? ('code' in reply ? statusOf(reply.code) : 200),
+    type,
+    body: JSON.stringify(reply),
+  };
 }
 
 export function errorResponse({ code, message }: ErrorFields): HttpReply {
