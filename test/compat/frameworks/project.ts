@@ -70,9 +70,11 @@ export class Project {
     writeFileSync(join(this.root, path), text);
   }
 
-  /** Copies a file from the installed package's examples. */
+  /** Copies a file or folder from the installed package's examples. */
   copyExample(example: string, to: string): void {
-    cpSync(join(this.root, 'node_modules/raftbeat/examples', example), join(this.root, to));
+    cpSync(join(this.root, 'node_modules/raftbeat/examples', example), join(this.root, to), {
+      recursive: true,
+    });
   }
 
   /** Starts a process for the duration of the test. */

@@ -87,7 +87,7 @@ test.each([
 });
 
 test('the ci workflow tests the oldest Node that `engines` allows', () => {
-  const oldest = `${engines.node.replace('>=', '')}.0.0`;
+  const oldest = `${engines.node.replace('>=', '')}.0`;
   expect(ci.oldest.steps[1].with).toEqual({ 'node-version': oldest });
 });
 

@@ -1,8 +1,8 @@
 import { EventEmitter, once } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { NestFactory } from '@nestjs/core';
-import { inMemory } from './in-memory.ts';
-import { Reports } from './reports.ts';
+import { inMemory } from './in-memory.js';
+import { Reports } from './reports.js';
 
 const hook = new EventEmitter();
 

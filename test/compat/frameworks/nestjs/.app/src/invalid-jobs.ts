@@ -12,7 +12,7 @@ import {
 import { NestFactory, REQUEST } from '@nestjs/core';
 import { Cron, Interval, Timeout } from '@nestjs/schedule';
 import { LeaderCron, WhileLeader } from 'raftbeat/nestjs';
-import { inMemory } from './in-memory.ts';
+import { inMemory } from './in-memory.js';
 
 const daily = (options: object = {}) => LeaderCron('@daily', options);
 

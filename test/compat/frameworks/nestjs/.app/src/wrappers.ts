@@ -1,7 +1,7 @@
 import { EventEmitter, once } from 'node:events';
 import { NestFactory } from '@nestjs/core';
 import { LeaderCron } from 'raftbeat/nestjs';
-import { inMemory } from './in-memory.ts';
+import { inMemory } from './in-memory.js';
 
 const calls = new EventEmitter();
 
