@@ -36,14 +36,13 @@ await raft.whileLeader(async ({ signal, fencingToken }) => {
   for (let line = 1; !signal.aborted; line++) {
     console.log(`working on line ${line}`);
     await work(WORK_MS);
-    try {
-      const isWritten = await report.write(fencingToken, `line ${line} of ${ip}`);
-      console.log(isWritten ? `wrote line ${line}` : `rejected: token ${fencingToken} is stale`);
-      if (!isWritten) return;
-    } catch (error) {
+    const isWritten = await report.write(fencingToken, `line ${line} of ${ip}`).catch((error) => {
       // The store may be restarting. Throwing would hand over to a node with the same problem.
       console.error(`could not write line ${line}: ${error}`);
-    }
+    });
+    // Do not just return: a scheduled run would then be stored as a success.
+    if (isWritten === false) throw new Error(`rejected: token ${fencingToken} is stale`);
+    if (isWritten) console.log(`wrote line ${line}`);
   }
 });
 await report.close();
