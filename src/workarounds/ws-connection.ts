@@ -2,7 +2,7 @@ import type { ClientRequest, RequestOptions } from 'node:http';
 import type { createConnection, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
-import { http } from './node-http.ts';
+import { http, UnpatchedRequest } from './node-http.ts';
 
 /**
  * Makes `ws` send its handshake over our connection, which may be encrypted. Its `createConnection` option is
@@ -24,7 +24,7 @@ export function overConnection(
   const socket = withHttpRequest(
     (options) => {
       isUsed = true;
-      return new http.ClientRequest({ ...options, createConnection: connect });
+      return new UnpatchedRequest({ ...options, createConnection: connect });
     },
     () => create(connect),
   );

@@ -3,7 +3,7 @@ import { RaftError } from '../../core/errors.ts';
 import type { RaftRequest } from '../../core/messages.ts';
 import { parseJson } from '../../wire/parse-json.ts';
 import type { SchedulesRequest } from '../../wire/schedules.ts';
-import { http } from '../../workarounds/node-http.ts';
+import { UnpatchedRequest } from '../../workarounds/node-http.ts';
 import { type Endpoint, parseEndpoint } from '../shared/endpoint.ts';
 import { aborted, stopped } from '../shared/rpc-channel.ts';
 import { PeerAgent, type PeerRequestOptions } from './agent.ts';
@@ -20,9 +20,6 @@ import {
 import type { HttpSettings } from './options.ts';
 import { type Permit, RequestLimiter } from './request-limiter.ts';
 import { CONTENT_TYPE, encodeHeader, MISDIRECTED, mediaType, TO_HEADER } from './wire.ts';
-
-// Read these once, so that a library that patches `node:http` later, such as a mock, does not intercept heartbeats.
-const { request: httpRequest, ClientRequest: HttpRequest } = http;
 
 /**
  * The client's keep-alive timeout, in ms. It is longer than any sensible heartbeat interval, and half of the
@@ -180,10 +177,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
       agent: this.#agent,
       requestSignal: signal,
     };
-    // With TLS, bypass `http.request`, which packages such as global-agent patch to replace our agent. Our
-    // agent provides the TLS, so without it the request would be sent in clear text.
-    const request = this.options.tls === null ? httpRequest(options) : new HttpRequest(options);
-    return { request: request.end(body), endpoint };
+    return { request: new UnpatchedRequest(options).end(body), endpoint };
   }
 }
 

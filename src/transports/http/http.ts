@@ -20,9 +20,6 @@ export type { HttpTlsOptions, HttpTransportOptions } from './options.ts';
  * - `GET /ui`, the status page.
  * - `POST /resign`, `/members` and `/schedules`, the admin commands; see `remoteOrders`.
  *
- * If your application uses the `global-agent` proxy, list the other nodes in `GLOBAL_AGENT_NO_PROXY`. TLS and
- * WebSocket connections always bypass that proxy.
- *
  * @example
  * ```ts
  * import { HttpTransport } from 'raftbeat/http';
