@@ -1,5 +1,7 @@
 // Reads the instances of an exporter, and warns if two of them would share their series.
+
 import { operationsOf } from '../runtime/operations/operations.ts';
+import { emitProcessWarning } from '../runtime/process/print.ts';
 import type { HostMetrics, RaftMetrics } from '../wire/metrics-reply.ts';
 import type { Watched } from './instruments.ts';
 
@@ -51,5 +53,5 @@ function warnOfDuplicate(instance: Watched, ip: string): void {
   // An application's own metrics source has no `warning` event.
   const operations = operationsOf(instance);
   if (typeof operations?.warn === 'function') operations.warn({ code, message });
-  else process.emitWarning(message, { type: 'RaftWarning', code });
+  else emitProcessWarning(code, message);
 }

@@ -1,4 +1,5 @@
 import type { RaftWarning } from '../../runtime/health/warnings.ts';
+import { emitProcessWarning } from '../../runtime/process/print.ts';
 import { withEndedPoolCheck } from '../ended-pools.ts';
 import type { DedicatedRecord, SharedRecord } from '../record.ts';
 import { withSchedulesRecord } from '../schedules-record.ts';
@@ -63,7 +64,6 @@ export class Scope {
   /** Warns through the replicas that use the pool, or through the process if there are none. */
   #warn(warning: RaftWarning): void {
     for (const warn of this.#warners.values()) warn(warning);
-    if (this.#warners.size === 0)
-      process.emitWarning(warning.message, { type: 'RaftWarning', code: warning.code });
+    if (this.#warners.size === 0) emitProcessWarning(warning.code, warning.message);
   }
 }

@@ -13,6 +13,7 @@ import {
 import type { RaftWarning } from '../health/warnings.ts';
 import type { HostedSchedule, Scheduling } from '../jobs/schedule-host.ts';
 import { detached } from '../process/async-context.ts';
+import { print } from '../process/print.ts';
 import { reasonOf } from '../reason.ts';
 import { printable } from '../reporting/printable.ts';
 import { type InstanceView, reportOf } from './report.ts';
@@ -165,8 +166,7 @@ function actionError(cause: unknown): RaftError {
 /** Without a logger, the line goes to stderr, because a schedule must not be paused without a trace. */
 function logAction({ log }: Target, instance: string, name: string, message: string): void {
   if (log !== undefined) log(name, message);
-  // biome-ignore lint/suspicious/noConsole: there is no logger to report to
-  else console.error(printable(`raftbeat ${instance}: ${message}`));
+  else print(printable(`raftbeat ${instance}: ${message}`));
 }
 
 /** `toJSON` returns null for a time that is out of range, where `toISOString` would throw. */

@@ -3,6 +3,7 @@
 import { RaftError } from '../../core/errors.ts';
 import type { Member } from '../../core/membership.ts';
 import type { RaftWarning } from '../health/warnings.ts';
+import { emitProcessWarning } from '../process/print.ts';
 
 const MAX_REPORTED = 100;
 const reported = new Set<string>();
@@ -48,10 +49,7 @@ export function warnOfUnknownFields(owner: string, data: object, known: readonly
   const message = describe(owner, names);
   if (reported.has(message) || reported.size >= MAX_REPORTED) return;
   reported.add(message);
-  const { process } = globalThis as { process?: { emitWarning?(message: string, options: object): void } };
-  if (process?.emitWarning) process.emitWarning(message, { type: 'RaftWarning', code: 'UNKNOWN_OPTION' });
-  // biome-ignore lint/suspicious/noConsole: browsers have no process warnings
-  else console.warn(`raftbeat: ${message}`);
+  emitProcessWarning('UNKNOWN_OPTION', message);
 }
 
 /** Returns a warning if any member has fields that raftbeat ignores, such as a misspelled `priority`. */

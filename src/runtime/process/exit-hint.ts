@@ -1,7 +1,8 @@
 // ts-node-dev and node-dev add a SIGTERM listener that exits only if it is the only one. raftbeat leaves the exit
 // to that listener in turn, so the process stays alive without its jobs, and the tool never restarts it.
-import { printNow } from './exit-warnings.ts';
+
 import type { Process } from './own-process.ts';
+import { print } from './print.ts';
 
 const DELAY_MS = 5_000;
 
@@ -15,5 +16,5 @@ const HINT =
 export function hintIfStillAlive(process: Process): void {
   if (process.stderr?.isTTY !== true && !process.env?.['TS_NODE_DEV']) return;
   // In browsers and jsdom, a timer is a number.
-  Object(setTimeout(() => printNow(HINT), DELAY_MS)).unref?.();
+  Object(setTimeout(() => print(HINT), DELAY_MS)).unref?.();
 }

@@ -9,8 +9,9 @@ import { signalExitListeners } from '../../workarounds/signal-exit.ts';
 import type { Clock } from '../clock.ts';
 import { reasonOf } from '../reason.ts';
 import { hintIfStillAlive } from './exit-hint.ts';
-import { printNow, warnIfOrphaned } from './exit-warnings.ts';
+import { warnIfOrphaned } from './exit-warnings.ts';
 import { ownProcess, type Process } from './own-process.ts';
+import { print } from './print.ts';
 
 type Stop = () => Promise<void>;
 
@@ -79,7 +80,7 @@ export class ExitSignals {
     this.#explainsFrom = Infinity;
     const { pid, platform } = ownProcess() as Process;
     const command = platform === 'win32' ? `taskkill /F /PID ${pid}` : `kill -9 ${pid}`;
-    printNow(
+    print(
       `raftbeat ${owner.label()}: STOP_DELAYED: ${name} is ignored, because the shutdown is still waiting for ${owner.awaited()}. To end the process anyway, run \`${command}\``,
     );
   }

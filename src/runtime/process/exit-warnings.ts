@@ -1,6 +1,7 @@
 // Warns about a process that exits while a node or host still has work to finish.
 import { builtInModule } from '../../workarounds/built-in-modules.ts';
 import { ownProcess } from './own-process.ts';
+import { print } from './print.ts';
 
 interface Unfinished {
   readonly name: string;
@@ -36,11 +37,6 @@ export function warnIfOrphaned(name: string): () => void {
   return clusterWorker() === undefined ? () => {} : watch({ name, warning: () => null });
 }
 
-export function printNow(line: string): void {
-  // biome-ignore lint/suspicious/noConsole: a logger may not flush once the process is exiting
-  console.error(line);
-}
-
 function watch(work: Unfinished): () => void {
   if (unfinished.size === 0) ownProcess()?.on('exit', printWarnings);
   unfinished.add(work);
@@ -67,5 +63,6 @@ function printWarnings(): void {
     const text = isOrphan ? PRIMARY_EXITED : warning();
     return text === null ? [] : `raftbeat ${name}: ${text}`;
   });
-  for (const line of new Set(lines)) printNow(line);
+  // A logger may not flush once the process is exiting.
+  for (const line of new Set(lines)) print(line);
 }

@@ -1,3 +1,11 @@
+/** The subset of `process.stdout` and `process.stderr` that the library uses. */
+export interface StandardStream {
+  readonly isTTY?: boolean;
+  readonly writableLength: number;
+  on(event: 'error', listener: () => void): unknown;
+  off(event: 'error', listener: () => void): unknown;
+}
+
 /** The subset of the Node.js `process` object that the library uses. */
 export interface Process {
   readonly pid: number;
@@ -6,7 +14,10 @@ export interface Process {
   readonly send?: unknown;
   readonly connected?: boolean;
   readonly env?: Readonly<Record<string, string | undefined>>;
-  readonly stderr?: { readonly isTTY?: boolean };
+  readonly stdout?: StandardStream;
+  readonly stderr?: StandardStream;
+  emitWarning?(message: string, options: object): void;
+  nextTick(callback: () => void): void;
   kill(pid: number, signal: string): unknown;
   exit(code: number): unknown;
   on(event: string, listener: (name: string) => unknown): unknown;

@@ -1,6 +1,7 @@
 import type { RaftErrorCode } from '../../core/errors.ts';
 import type { Clock } from '../clock.ts';
 import type { RaftWarning } from '../health/warnings.ts';
+import { print } from '../process/print.ts';
 import { printable } from './printable.ts';
 import { framesOf, identityOf, messageOf, type Problem, sourceOf } from './problem.ts';
 import { RateLimiter } from './rate-limiter.ts';
@@ -105,7 +106,6 @@ export class StderrFallback {
   #write(code: string, text: string, frames: readonly string[] = []): void {
     // Shorten the two parts separately, so that a deep stack cannot displace the end of the message.
     const entry = printable(`raftbeat ${this.#ip}: ${code}: ${text}`) + printable(['', ...frames].join('\n'));
-    // biome-ignore lint/suspicious/noConsole: there is no logger or listener to report to
-    console.error(entry);
+    print(entry);
   }
 }
