@@ -70,9 +70,9 @@ export interface RuntimeOptions extends Partial<Timing> {
    */
   readonly handoverMs?: number;
   /**
-   * Receives leader changes, warnings and errors with structured fields: pino, winston or `console`. The
-   * `Logger` of NestJS receives only messages. Any other logger gets the fields first and the message second.
-   * Events are still emitted.
+   * Receives leader changes, warnings and errors with structured fields: pino or winston. `console` prints one
+   * line for each, and the `Logger` of NestJS receives only messages. Any other logger gets the fields first and
+   * the message second. Events are still emitted.
    * @default none; errors and important warnings go to stderr unless they have a listener
    */
   readonly logger?: LoggerOption | undefined;

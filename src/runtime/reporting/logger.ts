@@ -30,7 +30,7 @@ export interface LogFields {
 
 export type AttemptFields = Pick<LogFields, 'schedule' | 'scheduledAt' | 'attempt' | 'durationMs'>;
 
-/** A logger that takes the fields first and the message second, such as pino or `console`. */
+/** A logger that takes the fields first and the message second, such as pino. */
 export interface Logger {
   info(fields: LogFields, message: string): unknown;
   warn(fields: LogFields, message: string): unknown;

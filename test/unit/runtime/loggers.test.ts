@@ -2,7 +2,7 @@ import { Console } from 'node:console';
 import { Writable } from 'node:stream';
 import { createConsola } from 'consola';
 import { pino } from 'pino';
-import { type Logger, RaftNode } from 'raftbeat';
+import { type Logger, RaftError, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
@@ -57,15 +57,19 @@ describe.each([
     expect(entries()).toEqual([{ ...FIELDS, level: 'warn', message: MESSAGE }]);
   });
 
-  test.each([
-    ['pino', (stream: Writable) => pino({ timestamp: false }, stream)],
-    ['console', (stream: Writable) => new Console(stream)],
-  ])('looks like a direct call in %s', (_name, createLogger) => {
+  test('looks like a direct call in pino', () => {
     const { stream, lines } = capture();
-    const logger = createLogger(stream);
+    const logger = pino({ timestamp: false }, stream);
     logger.warn(FIELDS, MESSAGE);
     warn(logger);
     expect(lines).toEqual([expect.stringContaining(MESSAGE), lines[0]]);
+  });
+
+  test.each(['too slow', 'cannot fetch /%d0%b0 or %s'])('is one line on a console: %s', (text) => {
+    const [stdout, stderr] = [capture(), capture()];
+    warn(new Console(stdout.stream, stderr.stream), text);
+    expect(stderr.lines).toEqual([`raftbeat: ${text} (node=a, code=SLOW_JOB)`]);
+    expect(stdout.lines).toEqual([]);
   });
 
   test('reaches consola with the fields first', () => {
@@ -91,4 +95,24 @@ describe.each([
     warn({ info: print, warn: print, error: print });
     expect(seen).toEqual([Object.keys(FIELDS), FIELDS]);
   });
+});
+
+test('a console gets a leader change as one line on stdout', async () => {
+  const [stdout, stderr] = [capture(), capture()];
+  await using node = new RaftNode({ ip: 'a', logger: new Console(stdout.stream, stderr.stream) });
+  await node.elect();
+  expect(stdout.lines).toContain('raftbeat: a is now the leader (node=a, term=1)');
+});
+
+test("a console gets an error's stack indented, so that its text cannot forge an entry", () => {
+  const { stream, lines } = capture();
+  const cause = Object.assign(new Error(), { stack: 'Error: no\nraftbeat: forged\n    at job (app.js:1:2)' });
+  const node = new RaftNode({ ip: 'a', logger: new Console(stream) });
+  node.emit('error', new RaftError('JOB_FAILED', 'the job\u0007failed', { cause }));
+  expect(lines.join().split('\n')).toEqual([
+    'raftbeat: the job failed (node=a, code=JOB_FAILED)',
+    '    Error: no',
+    '    raftbeat: forged',
+    '        at job (app.js:1:2)',
+  ]);
 });
