@@ -4,12 +4,7 @@
 import { resolve, sep } from 'node:path';
 import type { RaftWarning } from '../runtime/health/warnings.ts';
 import { secretMistake } from '../runtime/options/secret-mistakes.ts';
-
-const PATH_MISTAKES: readonly (readonly [pattern: RegExp, cause: string])[] = [
-  [/\s#/, 'a trailing comment'],
-  [/\$\(.+\)|^`.+`$/, 'an unexpanded command'],
-  [/\$[{A-Za-z_]|%\w+%/, 'an unexpanded variable'],
-];
+import { unexpandedIn } from '../runtime/options/unexpanded.ts';
 
 /**
  * Returns a warning for each secret that looks like a mistake.
@@ -30,7 +25,7 @@ export function secretWarnings(name: string, secrets: readonly string[]): readon
 
 export function dataDirectoryWarnings(directory: string): readonly RaftWarning[] {
   const path = resolve(directory);
-  const cause = PATH_MISTAKES.find(([pattern]) => pattern.test(directory))?.[1];
+  const cause = /\s#/.test(directory) ? 'a trailing comment' : unexpandedIn(directory);
   // The standalone server of Next.js changes its working directory to `.next`, so a relative path ends up in
   // the build output.
   if (cause === undefined && !path.split(sep).includes('.next')) return [];

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { checkOption, RaftError } from '../core/errors.ts';
 import { checkMember, type Member } from '../core/membership.ts';
 import { MAX_MS } from '../core/timing.ts';
-import { secretMistake } from '../runtime/options/secret-mistakes.ts';
+import { MIN_SECRET_LENGTH, secretMistake } from '../runtime/options/secret-mistakes.ts';
 import type { Environment } from './env-file.ts';
 
 export type { Environment };
@@ -110,7 +110,11 @@ function checkSecret(name: string, value: unknown): string {
   const secret = typeof value === 'string' ? value.replace(/[\r\n]+$/, '') : '';
   const mistake = secretMistake(secret);
   const note = mistake === undefined ? '' : `, but it has ${mistake}`;
-  checkOption(name, secret.length >= 16, `a secret of at least 16 characters${note}`);
+  checkOption(
+    name,
+    secret.length >= MIN_SECRET_LENGTH,
+    `a secret of at least ${MIN_SECRET_LENGTH} characters${note}`,
+  );
   return secret;
 }
 

@@ -1,37 +1,29 @@
 // The one list of mistakes in secrets and tokens, wherever they come from.
 import { refuseOutsideDevelopment } from '../development.ts';
+import { unexpandedAsWhole, unexpandedInSecret } from './unexpanded.ts';
 
-interface Mistake {
-  readonly cause: string;
-  /** Matches a value that has the mistake somewhere, but can still be secret. */
-  readonly part?: RegExp;
-  /** Matches a value that is nothing but the mistake, so that anyone can guess it. */
-  readonly whole?: RegExp;
-}
+export const MIN_SECRET_LENGTH = 16;
 
-const MISTAKES: readonly Mistake[] = [
-  { cause: 'an unexpanded command', part: /\$\(.+\)|^`.+`$/, whole: /^(?:\$\(.+\)|`.+`)$/ },
-  {
-    cause: 'an unexpanded variable',
-    part: /\$\{.+\}|^\$[A-Z_][A-Z\d_]*$/,
-    whole: /^(?:\$\{[^}]+\}+|\$[A-Z]+(?:_[A-Z\d]+)+|\$[a-z]+(?:_[a-z\d]+)+)$/,
-  },
-  // The syntax of cmd.exe. A random password between two percent signs has mixed case, or digits and no underscore.
-  { cause: 'an unexpanded variable', whole: /^%(?:[A-Z]+(?:_[A-Z\d]+)*|[a-z]+(?:_[a-z\d]+)+)%$/ },
-  // The syntax of Ansible and Helm.
-  { cause: 'an unexpanded template', whole: /^\{\{[^}]+\}\}$/ },
-  // systemd and `docker run --env-file` keep the comment in `NAME= # generate one` as the value.
-  { cause: 'a comment', whole: /^#.*\s/ },
-  { cause: 'a byte order mark', part: /^\uFEFF/ },
-  { cause: 'UTF-16 encoding', part: /\0/ },
-  { cause: 'surrounding quotes', part: /^["'“‘].*["'”’]$/s },
-  { cause: 'leading or trailing spaces', part: /^\s|\s$/ },
-  { cause: 'a trailing comment', part: /\s#/ },
+/** Matches the comment lines that a configuration tool writes at the top of a file. */
+const HEADER = /^(?:#[^\n]*\n\s*)+/;
+
+/** The mistakes with which a value can still be secret. */
+const MISTAKES: readonly (readonly [pattern: RegExp, cause: string])[] = [
+  [/^\uFEFF/, 'a byte order mark'],
+  [/\0/, 'UTF-16 encoding'],
+  [/^["'“‘].*["'”’]$/s, 'surrounding quotes'],
+  [/^\s|\s$/, 'leading or trailing spaces'],
+  [HEADER, 'a comment line'],
+  [/\s#/, 'a trailing comment'],
 ];
 
 /** Describes what is probably wrong with a secret, without quoting it. */
 export function secretMistake(secret: string): string | undefined {
-  return placeholderIn(secret) ?? MISTAKES.find(({ part }) => part?.test(secret))?.cause;
+  return (
+    placeholderIn(secret) ??
+    unexpandedInSecret(secret) ??
+    MISTAKES.find(([pattern]) => pattern.test(secret))?.[1]
+  );
 }
 
 /**
@@ -57,11 +49,22 @@ export function refusePlaceholders(name: string, values: readonly string[], reme
   refuseOutsideDevelopment(...placeholderProblems(name, values, remedy));
 }
 
+/** Describes a value that is nothing but a mistake, so that anyone can guess it. */
 function placeholderIn(value: string): string | undefined {
   // An env file can leave spaces, a trailing comment and quotes around the placeholder.
   const trimmed = value.trim();
-  const forms = [trimmed, trimmed.replace(/\s#.*/s, '').trim()].map((form) =>
-    form.replace(/^["']|["']$/g, ''),
-  );
-  return MISTAKES.find(({ whole }) => forms.some((form) => whole?.test(form)))?.cause;
+  const body = trimmed.replace(HEADER, '');
+  const [commented, bare] = [unquoted(body), unquoted(body.replace(/\s#.*/s, '').trim())];
+  const unexpanded = unexpandedAsWhole(commented) ?? unexpandedAsWhole(bare);
+  if (unexpanded !== undefined) return unexpanded;
+  // systemd and `docker run --env-file` keep the comment in `NAME= # generate one` as the value.
+  if (/^#.*\s/.test(commented)) return 'a comment';
+  // The header stays part of the secret, but is too easy to guess to count toward its length.
+  if (body !== trimmed && bare.length < MIN_SECRET_LENGTH)
+    return `a comment and fewer than ${MIN_SECRET_LENGTH} other characters`;
+  return undefined;
+}
+
+function unquoted(text: string): string {
+  return text.replace(/^["']|["']$/g, '');
 }

@@ -1,10 +1,9 @@
 // The rules for secrets and signed timestamps, which are the same over HTTP and on a bus.
 import { checkOption } from '../../core/errors.ts';
 import { refuseOutsideDevelopment } from '../../runtime/development.ts';
-import { refusePlaceholders } from '../../runtime/options/secret-mistakes.ts';
+import { MIN_SECRET_LENGTH, refusePlaceholders } from '../../runtime/options/secret-mistakes.ts';
 
 export const AUTH_WINDOW_MS = 30_000;
-const MIN_SECRET_LENGTH = 16;
 
 /** How to make a secret, as the end of a sentence. */
 export const GOOD_SECRET =

@@ -37,6 +37,7 @@ describe.each([
   [`${SECRET}  `, 'leading or trailing spaces'],
   [` ${SECRET}`, 'leading or trailing spaces'],
   [`${SECRET} # rotated in May`, 'a trailing comment'],
+  [`# Ansible managed\n${SECRET}`, 'a comment line'],
 ])('the secret %j', (secret, cause) => {
   function expectWarning(env: Record<string, string>, name: string) {
     const warnings = warningsOf(env);
@@ -102,6 +103,7 @@ test.each([
   [`${braced('STATE_DIRECTORY')}/raft`, 'an unexpanded variable'],
   ['%APPDATA%/raft', 'an unexpanded variable'],
   ['$(pwd)/data', 'an unexpanded command'],
+  ['/var/lib/{{ app_name }}', 'an unexpanded template'],
 ])('the data directory %j is used as written, with a warning', (RAFTBEAT_DATA_DIR, cause) => {
   const { options, warnings } = readSettings({ ...NODE, RAFTBEAT_DATA_DIR }, {});
   expect(options.store).toMatchObject({ path: resolve(RAFTBEAT_DATA_DIR, 'raft-127.0.0.1_1') });
