@@ -2,7 +2,7 @@
 
 import { RaftError } from '../core/errors.ts';
 import type { RaftNode } from '../node/node.ts';
-import { SECRET_WARNINGS } from '../transports/broker/secret-warnings.ts';
+import { SECRET_WARNINGS } from '../transports/shared/secret-warnings.ts';
 import { checkEnvFile } from './env-file.ts';
 import { EnvNode } from './env-node.ts';
 import { checkEnvOptions, type EnvOptions } from './options.ts';
@@ -70,7 +70,7 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
 }
 
 /**
- * Reads the cluster's secrets for the `secret` option of a transport on a message bus. It uses the first of
+ * Reads the cluster's secrets for the `secret` option of a transport that you create. It uses the first of
  * `RAFTBEAT_SECRETS` (a JSON array), `RAFTBEAT_SECRET` and `RAFTBEAT_SECRET_FILE` that is set.
  *
  * Pass the list unchanged. The node then warns at startup about a likely mistake in the variable, such as

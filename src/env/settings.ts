@@ -11,7 +11,7 @@ import { dataDirectoryProblems, EnvStore, readDataDirectory } from './env-store.
 import { dataDirectoryWarnings } from './mistakes.ts';
 import type { EnvOptions } from './options.ts';
 import { type Environment, idOf, parseDuration, parseMembers } from './parse.ts';
-import { newTransport, ownTransportWarnings, secretProblems } from './transport.ts';
+import { memberEndpoints, newTransport, ownTransportWarnings, secretProblems } from './transport.ts';
 import { readVariable } from './variables.ts';
 
 type Members = readonly (string | Member)[];
@@ -52,7 +52,11 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
   const isAlone = members === undefined || ids.length === 1;
   const isPlainName = typeof given.ip === 'string' && !given.ip.includes(':') && !http?.address;
   const mayListen = !given.transport && !(isAlone && isPlainName);
-  const findAddress = (): string | undefined => given.ip ?? readAddress(env, members, isLocal);
+  const findAddress = (): string | undefined => {
+    // No address is in a malformed list, so check the list first, or the error would blame the address.
+    if (mayListen && !isLocal) memberEndpoints(envOptions, ids);
+    return given.ip ?? readAddress(env, members, isLocal);
+  };
   const needsSecret = mayListen && (members === undefined || !isLocal || given.ip !== undefined);
   refuseAllAtOnce([
     () => (members === undefined ? [NO_MEMBERS] : []),

@@ -11,6 +11,7 @@ import { checkBind } from '../transports/http/mistakes.ts';
 import type { HttpTransportOptions } from '../transports/http/options.ts';
 import { type Endpoint, isLoopback } from '../transports/shared/endpoint.ts';
 import { GOOD_SECRET, withOptOut } from '../transports/shared/secret.ts';
+import { SECRET_WARNINGS } from '../transports/shared/secret-warnings.ts';
 import { parseBind, resolveBind, toEndpoint } from './address.ts';
 import { secretWarnings } from './mistakes.ts';
 import type { EnvOptions } from './options.ts';
@@ -40,6 +41,16 @@ export function secretProblems(
 }
 
 /**
+ * Parses the members' addresses. There are none if `http.address` resolves the node ids.
+ *
+ * @throws RaftError `BAD_OPTION`
+ */
+export function memberEndpoints({ http, members }: EnvOptions, ids: readonly string[]): readonly Endpoint[] {
+  if (http?.address !== undefined) return [];
+  return ids.map((id) => toEndpoint(members ? 'members' : 'RAFTBEAT_MEMBERS', id));
+}
+
+/**
  * Creates the transport, and returns it together with any configuration warnings.
  *
  * @param members all node ids
@@ -52,11 +63,9 @@ export function newTransport(
   members: readonly string[],
 ): { readonly transport: HttpTransport; readonly warnings: readonly RaftWarning[] } {
   const { http = {} } = given;
-  const isMapped = http.address !== undefined;
-  const peers = isMapped
-    ? []
-    : members.map((id) => toEndpoint(given.members ? 'members' : 'RAFTBEAT_MEMBERS', id));
-  const own = isMapped ? null : toEndpoint(given.ip === undefined ? 'RAFTBEAT_ADDRESS' : 'ip', ip);
+  const peers = memberEndpoints(given, members);
+  const own =
+    http.address !== undefined ? null : toEndpoint(given.ip === undefined ? 'RAFTBEAT_ADDRESS' : 'ip', ip);
   // Merging it with RAFTBEAT_BIND would hide a value that is not an object from the transport.
   checkBind(http.bind);
   const warnings: RaftWarning[] = [];
@@ -68,12 +77,13 @@ export function newTransport(
   else if (bind !== undefined)
     warnings.push(ignored('RAFTBEAT_BIND', "the node shares the application's server"));
 
-  const variables = secretVariables(env);
   const secrets = http.secret === undefined ? readSecrets(env) : undefined;
-  if (secrets === undefined) warnings.push(...variables.map((name) => ignored(name, 'http.secret is set')));
-  else {
+  if (secrets !== undefined) {
     options.secret = secrets;
     warnings.push(...secretVariableWarnings(env, secrets));
+  } else if (!SECRET_WARNINGS.has(Object(http.secret))) {
+    // A list from `secretsFromEnv()` does use the variables, and the transport emits its warnings.
+    warnings.push(...secretVariables(env).map((name) => ignored(name, 'http.secret is set')));
   }
   const transport = new HttpTransport(options);
   requireLoopback(options, own === null ? null : [own, ...peers]);

@@ -9,8 +9,8 @@ import {
   refuseUnauthenticated,
   secretsOf,
 } from '../shared/secret.ts';
+import { SECRET_WARNINGS } from '../shared/secret-warnings.ts';
 import type { BusSecretOptions } from './options.ts';
-import { SECRET_WARNINGS } from './secret-warnings.ts';
 
 const RISK = 'so anyone who can publish on the bus can act as a cluster member';
 

@@ -8,6 +8,7 @@ import { grantingSchedules } from '../../runtime/operations/command.ts';
 import type { Receive, RequestOptions, Transport } from '../../runtime/transport.ts';
 import { checkEndpoint } from '../shared/endpoint.ts';
 import { refuseUnauthenticated } from '../shared/secret.ts';
+import { SECRET_WARNINGS } from '../shared/secret-warnings.ts';
 import {
   type BaseHandler,
   closeAfter,
@@ -197,6 +198,7 @@ export abstract class BaseHttpTransport implements Transport {
     this.#lifecycle = opened.catch(() => {});
     if (tls !== undefined) this.#certificate.start(tls, running.listener?.tls, warn);
     this.#reloader?.start((options) => running.listener?.setSecureContext?.(options), warn);
+    for (const warning of SECRET_WARNINGS.get(Object(this.#options.secret)) ?? []) warn(warning);
     try {
       await opened;
     } catch (error) {

@@ -1,4 +1,8 @@
-import { secretsFromEnv } from 'raftbeat/env';
+import { createServer, type Server } from 'node:http';
+import { MemoryStore } from 'raftbeat';
+import { type EnvOptions, fromEnv, secretsFromEnv } from 'raftbeat/env';
+import { HttpTransport } from 'raftbeat/http';
+import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
 import { SECRET_VARIABLES } from '../../../src/env/parse.ts';
 import { readSettings } from '../../../src/env/settings.ts';
@@ -44,4 +48,21 @@ describe.each(FAKE_BROKERS)('$name', ({ transportOn }) => {
     expect(warnings).toEqual(readSettings(env, { members: ['127.0.0.1:7001'] }).warnings);
     expect(await warningsWith([SECRET])).toEqual([]);
   });
+});
+
+test.each<[string, (options: { secret: readonly string[]; server: Server }) => EnvOptions]>([
+  ['HttpTransport', (options) => ({ transport: new HttpTransport(options) })],
+  ['WebSocketTransport', (options) => ({ transport: new WebSocketTransport(options) })],
+  ['the http option', (http) => ({ http })],
+])('%s warns about a trailing space in the result of secretsFromEnv', async (_, optionsOf) => {
+  cleanups.push(() => vi.unstubAllEnvs());
+  vi.stubEnv('RAFTBEAT_SECRET', `${SECRET} `);
+  const options = optionsOf({ secret: secretsFromEnv()!, server: createServer() });
+  const store = new MemoryStore();
+  await using node = fromEnv({ ...options, members: ['127.0.0.1:7001'], store, stopOnSignals: false });
+  const messages: string[] = [];
+  await node.on('warning', ({ message }) => messages.push(message)).start();
+  expect(messages.filter((message) => message.includes('RAFTBEAT_SECRET'))).toEqual([
+    expect.stringMatching(/^RAFTBEAT_SECRET has leading or trailing spaces/),
+  ]);
 });

@@ -2,7 +2,7 @@ import { homedir, hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { MemoryNetwork, MemoryStore } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { resolveBind } from '../../../src/env/address.ts';
 import { readSettings } from '../../../src/env/settings.ts';
 import { ignoredVariables } from '../../../src/env/variables.ts';
@@ -207,4 +207,20 @@ test('fromEnv does not warn about variables that Kubernetes sets for a Service',
   expect(
     ignoredVariables({ RAFTBEAT_SERVICE_HOST: 'x', RAFTBEAT_PORT: 'x', RAFTBEAT_PORT_7001_TCP: 'x' }),
   ).toEqual([]);
+});
+
+describe.each(['development', 'production'])('in %s', (NODE_ENV) => {
+  test.each([
+    ['a=http://10.0.0.1:7001,b=http://10.0.0.2:7001', '10.0.0.1:7001'],
+    ['a=http://other.invalid:7001', ''],
+    ['https://10.0.0.1:7001', '10.0.0.1:7001'],
+    ['10.0.0.1,10.0.0.2', '10.0.0.1:7001'],
+  ])(
+    'the error about the member list %s does not blame the address',
+    (RAFTBEAT_MEMBERS, RAFTBEAT_ADDRESS) => {
+      vi.stubEnv('NODE_ENV', NODE_ENV);
+      const env = { ...CLUSTER, RAFTBEAT_MEMBERS, RAFTBEAT_ADDRESS, RAFTBEAT_DATA_DIR: '/var/lib/billing' };
+      expect(() => read(env)).toThrow(/^RAFTBEAT_MEMBERS: expected host:port(?!.*RAFTBEAT_ADDRESS)/);
+    },
+  );
 });
