@@ -1,4 +1,4 @@
-// Three workers on one machine, in pm2's cluster mode.
+// Three workers on one machine, in pm2's cluster mode. Each is a node; one-machine.config.cjs is simpler.
 //   Once:   sudo install -d -m 700 -o "$USER" /etc/billing /var/lib/billing
 //           openssl rand -hex 32 > /etc/billing/secret
 //   Start:  pm2 start ecosystem.config.cjs
@@ -22,10 +22,11 @@ module.exports = {
         // and move the stores, or the cluster starts empty.
         RAFTBEAT_DATA_DIR: '/var/lib/billing',
       },
-      // During a reload, pm2 starts a new worker and then waits this long before it stops the old worker. The
-      // new worker waits in start() until the old worker has stopped, and then cannot vote for one election
-      // timeout (5 s). This value exceeds the election timeout, so that each new worker can vote before pm2
-      // stops the next old worker.
+      // During a reload, pm2 stops the old worker once the new one listens on a port, or at the latest after this
+      // long. The new worker waits in start() until the old worker has stopped, and then cannot vote for one
+      // election timeout (5 s). This value exceeds that timeout, so that each new worker can vote before pm2 stops
+      // the next old worker. If your service listens before it awaits start(), pm2 does not wait, and a reload
+      // briefly loses the quorum. In that case, add `wait_ready: true`, and never send the ready message.
       listen_timeout: 7_000,
       // Keep this above handoverMs (5 s) plus your longest scheduled run, so that jobs can finish after SIGINT.
       kill_timeout: 300_000,

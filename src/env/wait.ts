@@ -3,7 +3,7 @@ import { DEFAULT_HANDOVER_MS } from '../runtime/options/options.ts';
 import type { Environment } from './parse.ts';
 import type { Settings } from './settings.ts';
 
-/** `pm2 reload` starts the new worker first, and stops the old worker after pm2's `listen_timeout` has passed. */
+/** `pm2 reload` starts the new worker first, and stops the old worker at the latest after pm2's `listen_timeout`. */
 const PM2_RELOAD_MS = 60_000;
 
 /** How long a single process may take to close its store after its handover. */

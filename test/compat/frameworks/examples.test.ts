@@ -33,6 +33,7 @@ const PROGRAMS: Record<string, [says: RegExp | null, server?: keyof typeof SERVE
   'bullmq.ts': [/processed report/, 'redis'],
   'custom-transport.ts': [null],
   'dashboard.ts': [/gave up on the run/],
+  'deployment/jobs.mjs': [/sending the report/],
   'deployment/replica.ts': [/sending invoices/, 'postgres'],
   'deployment/service.ts': [/running the job/],
   'express.ts': [/job step/],

@@ -141,8 +141,10 @@ test('no deployment file asks for development, or goes untested', () => {
     '.dockerignore',
     'Dockerfile', // is built in integration/compose
     'alerts.yaml',
+    'jobs.mjs', // is the program of one-machine.config.cjs
     'kubernetes-lease.yaml', // is applied in integration/records
     'kubernetes-replicas.yaml', // runs replica.ts
+    'one-machine.config.cjs', // runs in integration/operations
     'peers.json',
     'raftbeat@.service', // runs in integration/operations
     'replica.ts', // runs in integration/replicas
