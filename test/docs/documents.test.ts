@@ -44,6 +44,10 @@ test('the README opens with one paragraph and a short program', () => {
   expect(readme.text).toMatch(/^# raftbeat\n\n.+\n\n```js cluster\n(?:.*\n){1,10}```/);
 });
 
+test("the README's first commands install the package, before its first heading", () => {
+  expect(readme.text.split('\n## ')[0]).toMatch(/^npm install \S+\.tgz$/m);
+});
+
 test("the README's table lists every page of the manual", () => {
   const [, table = ''] = readme.text.split('\n## Documentation\n');
   const pages = DOCUMENTS.map(({ path }) => path).filter((path) => path.startsWith('src/docs/'));
