@@ -11,10 +11,8 @@ test.each([
     'expected host:port, such as billing-0:7001, got "[fd00::2]"',
     { RAFTBEAT_MEMBERS: '[fd00::1]:7001,[fd00::2]', RAFTBEAT_ADDRESS: '[fd00::1]:7001' },
   ],
-  [
-    'set RAFTBEAT_ADDRESS to one of "a:1", "or", "b:1"',
-    { RAFTBEAT_MEMBERS: 'a:1 or b:1', RAFTBEAT_ADDRESS: 'c' },
-  ],
+  ['such as billing-0:7001, got "or"', { RAFTBEAT_MEMBERS: 'a:1 or b:1', RAFTBEAT_ADDRESS: 'c' }],
+  ['set RAFTBEAT_ADDRESS to one of "a:1", "b:1"', { RAFTBEAT_MEMBERS: 'a:1,b:1', RAFTBEAT_ADDRESS: 'c' }],
   [
     'lists only "a:1", "a:2" on this host',
     { RAFTBEAT_MEMBERS: 'a:1,a:2', HOSTNAME: 'a', NODE_APP_INSTANCE: '2' },
