@@ -3,7 +3,7 @@ import { RaftNode } from '../node/node.ts';
 import { type Clock, systemClock } from '../runtime/clock.ts';
 import { notRunning } from '../runtime/errors.ts';
 import type { RaftWarning } from '../runtime/health/warnings.ts';
-import { rejectUnknownStopOptions, type StopOptions } from '../runtime/options/stop-options.ts';
+import type { StopOptions } from '../runtime/options/stop-options.ts';
 import type { Settings } from './settings.ts';
 import { StopNotice } from './stop-notice.ts';
 import type { Wait } from './wait.ts';
@@ -63,8 +63,6 @@ export class EnvNode extends RaftNode {
   }
 
   override stop(options?: StopOptions): Promise<void> {
-    const rejection = rejectUnknownStopOptions(options);
-    if (rejection !== null) return rejection;
     this.#stops++;
     const stopped = super.stop(options);
     const notice = this.#notice;

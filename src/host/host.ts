@@ -19,7 +19,7 @@ import { withSchedulesCommand } from '../runtime/operations/command.ts';
 import { MemberSurvey } from '../runtime/operations/member-survey.ts';
 import { createOperations, type Operations } from '../runtime/operations/operations.ts';
 import { viewOf } from '../runtime/operations/report.ts';
-import { rejectUnknownStopOptions, type StopOptions } from '../runtime/options/stop-options.ts';
+import type { StopOptions } from '../runtime/options/stop-options.ts';
 import { checkUnknownOptions } from '../runtime/options/unknown-options.ts';
 import { detached } from '../runtime/process/async-context.ts';
 import { ExitSignals } from '../runtime/process/exit-signals.ts';
@@ -234,8 +234,6 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    *   the other
    */
   stop(options?: StopOptions): Promise<void> {
-    const rejection = rejectUnknownStopOptions(options);
-    if (rejection !== null) return rejection;
     const { leasedRuns } = this.#groupHost.schedules;
     if (options?.crashed === true) {
       for (const group of this.#groups.values()) group.onCrash();

@@ -1,6 +1,7 @@
-import { checkUnknownOptions } from './unknown-options.ts';
-
-/** Options of `stop()` on a node, host or replica. */
+/**
+ * Options of `stop()` on a node, host or replica. Any other field is ignored, because a shutdown hook may pass its
+ * own argument to a bound `stop`.
+ */
 export interface StopOptions {
   /**
    * Set this if the process is about to exit because of an uncaught error. The stop then waits for every job,
@@ -11,17 +12,4 @@ export interface StopOptions {
    * @default false
    */
   readonly crashed?: boolean | undefined;
-}
-
-/**
- * Returns a promise that rejects with `BAD_OPTION` if `stop()` has an unknown option, and otherwise null.
- * `stop()` cannot be an async function, because it returns a promise of its own making.
- */
-export function rejectUnknownStopOptions(options: StopOptions | undefined): Promise<never> | null {
-  try {
-    checkUnknownOptions('stop', options, ['crashed']);
-    return null;
-  } catch (error) {
-    return Promise.reject(error);
-  }
 }

@@ -188,7 +188,9 @@ describe.each(KINDS)('after a crash, one of three %s', (kind) => {
 });
 
 test.each(
-  KINDS.flatMap((kind) => ['SIGTERM', {}, null, { crashed: 'yes' }].map((value) => [kind, value] as const)),
+  KINDS.flatMap((kind) =>
+    ['SIGTERM', {}, null, { crashed: 'yes' }, { signal: 'SIGTERM' }].map((value) => [kind, value] as const),
+  ),
 )('on %s, stop(%j) is a plain stop', async (kind, value) => {
   const { service, leader } = await withJob(kind, 600);
   const { stopMs } = await measure(service, (leader.process as RaftNode).stop(value as StopOptions));

@@ -3,9 +3,11 @@ import { Discovery } from '../../../src/discovery/discovery.ts';
 import { byAddress, bySrv, checkFound } from '../../../src/discovery/find.ts';
 import { fromEnv } from '../../../src/env/index.ts';
 import { RaftHost } from '../../../src/host/host.ts';
+import { startJobs } from '../../../src/jobs/index.ts';
 import { RaftNode } from '../../../src/node/node.ts';
 import { dashboard } from '../../../src/observe/dashboard.ts';
 import { Replica } from '../../../src/replicas/replica.ts';
+import { MemoryStore } from '../../../src/runtime/store/memory-store.ts';
 import { FileGroupStore, FileStore } from '../../../src/stores/file/file.ts';
 import { checkLinearizable, simulate } from '../../../src/testing/index.ts';
 import { MemoryRecord } from '../../../src/testing/memory-record.ts';
@@ -77,9 +79,6 @@ test.each<[string, (extra: object) => unknown]>([
   ['listen', async (extra) => (await registry()).listen({ prefix: 'a', ...extra }, () => {})],
   ['publish', async (extra) => (await registry()).publish('a', 1, extra)],
   ['remove', async (extra) => (await registry()).remove('a', extra)],
-  ["a node's stop", (extra) => new RaftNode({ ip: 'a' }).stop(extra)],
-  ["a host's stop", (extra) => new RaftHost({ ip: 'a' }).stop(extra)],
-  ["a replica's stop", (extra) => replica().stop(extra)],
 ])('%s rejects an unknown option without showing its value, unless it is undefined', async (_, use) => {
   const error = await rejection((async () => use({ extra: SECRET }))());
   expect(error).toMatchObject({
@@ -97,14 +96,30 @@ test('a call with an unknown option does nothing', async () => {
     'publish has no option "ifVersion"; remove it. The only option is ifTimestamp',
   );
   await expect(node.addPeer('b', { weight: 1 } as object)).rejects.toThrow('addPeer has no option "weight"');
-  await expect(node.stop({ crash: true } as object)).rejects.toThrow('The only option is crashed');
   expect([node.getDatum('balance')?.value, node.members.length, node.isLeader()]).toEqual(['kept', 1, true]);
 });
 
-test('stop() ignores the name of a signal, which a handler passes on', async () => {
-  const node = await registry();
-  await node.stop('SIGTERM' as never);
-  expect(node.isLeader()).toBe(false);
+describe.each([
+  ['a node', async () => new RaftNode({ ip: 'a' })],
+  ['a host', async () => new RaftHost({ ip: 'a' })],
+  ['a replica', async () => new Replica({ record: new MemoryRecord() })],
+  [
+    'fromEnv',
+    async () => fromEnv({ store: new MemoryStore(), stopOnSignals: false }).on('warning', () => {}),
+  ],
+  ['startJobs', () => startJobs({ record: new MemoryRecord(), stopOnSignals: false })],
+])('a bound stop() of %s', (_, create) => {
+  test.each([
+    ['a signal handler', 'SIGTERM'],
+    ['close-with-grace', { signal: 'SIGTERM' }],
+    ['Fastify or Hapi', { server: {}, version: '5' }],
+    ['an error handler', Object.assign(new Error('failed'), { code: 'EPIPE' })],
+  ])('stops when %s passes its argument', async (_hook, argument) => {
+    const service = await create();
+    await service.start();
+    await service.stop.bind(service)(argument as never);
+    expect(service.metrics().isRunning).toBe(false);
+  });
 });
 
 test("a discovered peer's unknown field causes one warning, without its value", () => {
