@@ -11,8 +11,10 @@ const printer = ts.createPrinter({ newLine: ts.NewLineKind.LineFeed });
 export function describeDeclarations(folder: string): string {
   const root = realpathSync(folder);
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  const entries = Object.entries<{ readonly types?: string }>(exports);
-  const files = entries.flatMap(([, { types }]) => (types === undefined ? [] : join(root, types)));
+  const entries = Object.entries<{ readonly default?: string }>(exports).map(
+    ([subpath, target]) => [subpath, target.default?.replace(/js$/, 'd.ts')] as const,
+  );
+  const files = entries.flatMap(([, types]) => (types === undefined ? [] : join(root, types)));
   const program = ts.createProgram(files, { module: ts.ModuleKind.NodeNext, types: [] });
   const checker = program.getTypeChecker();
   const reached = new Set<ts.Node>();
@@ -37,7 +39,7 @@ export function describeDeclarations(folder: string): string {
     node.forEachChild(reachNamesIn);
   }
 
-  const subpaths = entries.map(([subpath, { types }]) => {
+  const subpaths = entries.map(([subpath, types]) => {
     const source = types === undefined ? undefined : program.getSourceFile(join(root, types));
     const symbols = source ? checker.getExportsOfModule(checker.getSymbolAtLocation(source)!) : [];
     symbols.forEach(reach);
