@@ -2,6 +2,7 @@
 // adds to a run that the leader is going to complete anyway.
 import { RaftError } from '../core/errors.ts';
 import { progressOf } from '../wire/attempts.ts';
+import { rangesOf } from '../wire/lost-runs.ts';
 import { Calendar } from './calendar/calendar.ts';
 import { update, withRequest } from './control.ts';
 import type { Registration } from './registration.ts';
@@ -73,7 +74,7 @@ function isBlockedBy({ name, shared, clock }: Registration, { result, retryAtMs 
 /** Whether a regular run was due at `ms`, and the leader may still start it. */
 function awaitsCatchUp({ calendar, maxCatchUp }: Registration, state: State, ms: number): boolean {
   const isForfeited = maxCatchUp === 0 && state.pausedAtMs !== undefined;
-  return !isForfeited && ms > (resumeAfter(state, calendar.id) ?? Infinity) && isDue(calendar, ms);
+  return !isForfeited && ms > (resumeAfter(state, calendar.id) ?? Infinity) && calendar.isDue(ms);
 }
 
 /**
@@ -83,8 +84,9 @@ function awaitsCatchUp({ calendar, maxCatchUp }: Registration, state: State, ms:
 function checkTimeZone({ calendar, seen }: Registration, ms: number): void {
   const { run, loss } = seen.state;
   const attempted = [run, ...recentOf(seen.state)].map((each) => each?.scheduledAtMs);
-  const isKnown = [...attempted, loss?.firstMs, loss?.lastMs].includes(ms);
-  if (isKnown || isDue(calendar, ms) || !isDue(new Calendar(calendar.cron, 'UTC'), ms)) return;
+  const lost = loss === undefined ? [] : rangesOf(loss).flatMap(({ firstMs, lastMs }) => [firstMs, lastMs]);
+  const isKnown = [...attempted, ...lost].includes(ms);
+  if (isKnown || calendar.isDue(ms) || !new Calendar(calendar.cron, 'UTC').isDue(ms)) return;
   const [before = -Infinity] = calendar.backwards(0, ms);
   const after = calendar.next(ms);
   const nearest = ms - before <= after - ms ? before : after;
@@ -92,8 +94,4 @@ function checkTimeZone({ calendar, seen }: Registration, ms: number): void {
     'BAD_REQUEST',
     `no run was due at ${iso(ms)}, because the schedule's times are in ${calendar.timeZone}; the nearest one is ${iso(nearest)}`,
   );
-}
-
-function isDue(calendar: Calendar, ms: number): boolean {
-  return calendar.next(ms - 1) === ms;
 }

@@ -1,4 +1,5 @@
 // How to read a schedule's attempts. The history, the page and the CLI must agree on this.
+import { type LostRuns, type RunRange, rangesOf } from './lost-runs.ts';
 import type { ScheduleAttempt, ScheduleRunStatus } from './metrics-reply.ts';
 import type { ScheduleReport } from './schedules.ts';
 
@@ -7,7 +8,7 @@ export type Outcome = Pick<ScheduleRunStatus | ScheduleAttempt, 'result'> &
 
 /** What a report or a stored state says about a schedule's runs. */
 interface Runs extends Pick<ScheduleReport, 'attempts' | 'lastRun'> {
-  readonly lostRuns?: ScheduleReport['lostRuns'] | undefined;
+  readonly lostRuns?: LostRuns | undefined;
 }
 
 /** Whether the attempt has ended, and may have left work undone. */
@@ -91,10 +92,9 @@ export function outcomeOfRun(runs: Runs, atMs: number): Outcome | undefined {
 
 /** Tells how far the run for `atMs` has got. It is `unlisted` if nothing is stored about it. */
 export function progressOf(runs: Runs, atMs: number): 'running' | 'complete' | 'incomplete' | 'unlisted' {
-  const { lostRuns } = runs;
   const outcome = outcomeOfRun(runs, atMs);
   if (outcome === undefined)
-    return lostRuns !== undefined && lostRuns.firstMs <= atMs && atMs <= lostRuns.lastMs
+    return lostRangesOf(runs).some(({ firstMs, lastMs }) => firstMs <= atMs && atMs <= lastMs)
       ? 'incomplete'
       : 'unlisted';
   if (outcome.result === 'running' || outcome.result === 'pending') return 'running';
@@ -109,8 +109,12 @@ export function canRunAgain(schedule: ScheduleReport, atMs: number): boolean {
 
 /** Returns the known times of the runs that put the schedule in trouble, newest first. */
 export function troubledRunsOf(runs: Runs): readonly number[] {
-  const { lastRun, lostRuns } = runs;
-  const times = lostRuns === undefined ? [] : [lostRuns.firstMs, lostRuns.lastMs];
+  const { lastRun } = runs;
+  const times = lostRangesOf(runs).flatMap(({ firstMs, lastMs }) => [firstMs, lastMs]);
   if (lastRun && progressOf(runs, lastRun.scheduledAtMs) === 'incomplete') times.push(lastRun.scheduledAtMs);
   return [...new Set(times)].sort((a, b) => b - a);
+}
+
+function lostRangesOf({ lostRuns }: Runs): readonly RunRange[] {
+  return lostRuns === undefined ? [] : rangesOf(lostRuns);
 }

@@ -1,3 +1,4 @@
+import { describeRuns } from './lost-runs.ts';
 import type { ScheduleReport } from './schedules.ts';
 
 /**
@@ -10,8 +11,5 @@ export function describeRecentLoss(schedule: ScheduleReport): string | null {
   if (fault?.state === 'failed' || !(runs || hasRecentLoss)) return null;
   const subject = `schedule ${JSON.stringify(name)} recently skipped or gave up on`;
   if (!runs) return `${subject} a run; see the log of this instance`;
-  const [first, last] = [runs.firstMs, runs.lastMs].map((ms) => new Date(ms).toJSON());
-  return first === last
-    ? `${subject} the run for ${first}`
-    : `${subject} the runs from ${first} through ${last}`;
+  return `${subject} the ${describeRuns(runs)}`;
 }

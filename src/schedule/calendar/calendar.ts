@@ -131,6 +131,11 @@ export class Calendar {
     }
   }
 
+  /** Whether a regular run is due at exactly `ms`. */
+  isDue(ms: number): boolean {
+    return this.next(ms - 1) === ms;
+  }
+
   #cronerTick(after: number, timeZone: string = this.timeZone): number {
     const key = `${this.cron} ${timeZone} after ${Math.floor(after / 1_000)}`;
     return remembered(key, () => this.#search(nextMatch, after, timeZone));

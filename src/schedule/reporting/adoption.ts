@@ -1,8 +1,8 @@
+import { describeRuns } from '../../wire/lost-runs.ts';
 import { Calendar } from '../calendar/calendar.ts';
 import { MAX_COMPARED_TICKS } from '../calendar/missed-runs.ts';
 import type { Registration } from '../registration.ts';
 import type { State } from '../state/state.ts';
-import { runsOf } from './reports.ts';
 
 interface Before {
   readonly state: State;
@@ -49,7 +49,7 @@ export class AdoptionWatch {
     const firstDueMs = wasMade ? calendar.next(before.nextDueMs) : before.nextDueMs;
     const lost = [...this.#passedOver(before.state), ...this.#tooEarly(firstDueMs, current.firstSeenAtMs)];
     if (lost.length === 0) return;
-    const runs = runsOf({ firstMs: Math.min(...lost), lastMs: Math.max(...lost) });
+    const runs = describeRuns({ firstMs: Math.min(...lost), lastMs: Math.max(...lost) });
     reports.lostLocally(
       'SCHEDULE_SKIPPED',
       `skipped the missed ${runs}; ${skipReason(before)}`,

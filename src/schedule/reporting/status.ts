@@ -1,4 +1,5 @@
 import { shortError } from '../../runtime/short-error.ts';
+import { lostRunsOf, rangesOf } from '../../wire/lost-runs.ts';
 import type { ScheduleAttempt, ScheduleRunStatus, ScheduleStatus } from '../../wire/metrics-reply.ts';
 import type { UnreadableState } from '../../wire/schedules.ts';
 import type { Calendar } from '../calendar/calendar.ts';
@@ -12,6 +13,7 @@ export function statusOf({ name, calendar, clock, seen, reports }: Registration)
   const lastDurationMs = lastDurationOf(seen.state);
   const next = seen.nextDueMs;
   const oldestDueAtMs = oldestDueOf(seen.state, calendar);
+  const lostRuns = loss && lostRunsOf(rangesOf(loss));
   const recentlyLostRuns = seen.loss.recentRuns(clock.wallNow());
   return {
     name,
@@ -23,7 +25,7 @@ export function statusOf({ name, calendar, clock, seen, reports }: Registration)
     ...(oldestDueAtMs < Infinity && { oldestDueAtMs }),
     ...(pausedAtMs !== undefined && { pausedAtMs }),
     ...(requestedRunAtMs !== undefined && { requestedRunAtMs }),
-    ...(loss !== undefined && { lostRuns: { firstMs: loss.firstMs, lastMs: loss.lastMs } }),
+    ...(lostRuns && { lostRuns }),
     ...(reports.hasRecentLoss(clock.wallNow(), seen.loss) && { hasRecentLoss: true }),
     ...(recentlyLostRuns !== null && { recentlyLostRuns }),
     ...(lastDurationMs !== null && { lastDurationMs }),

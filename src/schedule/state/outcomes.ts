@@ -1,21 +1,24 @@
-// How an attempt changes the state of its schedule, and in particular which runs count as lost.
+// How an attempt changes the state of its schedule.
 import type { Calendar } from '../calendar/calendar.ts';
-import { isCanceled, type Loss, type Run, type State } from './state.ts';
+import { lossAfterFailure, lossAfterSuccess } from './loss.ts';
+import { isCanceled, type Run, type State } from './state.ts';
 
 /**
- * Records the latest attempt. Also updates `loss` if the run has succeeded, or has failed for good. Runs that
- * are lost in a row form one range. A canceled run is neither retried nor lost.
+ * Records the latest attempt. Also updates `loss` if the run has succeeded, or has failed for good. A canceled
+ * run is neither retried nor lost.
  */
 export function withRun(state: State, run: Run, calendar: Calendar): State {
   const { loss } = state;
   if (run.result === 'succeeded')
-    return { ...state, run, lastSuccessAtMs: run.finishedAtMs, loss: loss && stillLost(loss, run, calendar) };
+    return {
+      ...state,
+      run,
+      lastSuccessAtMs: run.finishedAtMs,
+      loss: loss && lossAfterSuccess(loss, run, calendar),
+    };
   if (isCanceled(state, run)) return { ...state, run: withoutRetry(run) };
   if (run.result === 'running' || run.retryAtMs !== null) return { ...state, run };
-  if (loss !== undefined && wouldHide(run, loss)) return { ...state, run };
-  const ms = run.scheduledAtMs;
-  const firstMs = loss !== undefined && calendar.next(loss.lastMs) === ms ? loss.firstMs : ms;
-  return { ...state, run, loss: { cause: 'failed', firstMs, lastMs: ms, clearedFromMs: ms } };
+  return { ...state, run, loss: lossAfterFailure(loss, run, calendar) };
 }
 
 /**
@@ -58,24 +61,4 @@ function withoutRetry(run: Run): Run {
     finishedAtMs: run.startedAtMs,
     retryAtMs: null,
   };
-}
-
-/** Returns the runs that remain lost after a success. A range can shrink only at its ends. */
-function stillLost(loss: Loss, { scheduledAtMs: ms, isManual }: Run, calendar: Calendar): Loss | undefined {
-  const { firstMs, lastMs, clearedFromMs } = loss;
-  if (isManual !== true) return ms >= clearedFromMs ? undefined : loss;
-  if (ms > lastMs || isOnlyRun(ms, loss)) return undefined;
-  if (ms === firstMs) return { ...loss, firstMs: Math.min(calendar.next(ms), lastMs) };
-  if (ms !== lastMs) return loss;
-  const [previous = firstMs] = calendar.backwards(firstMs, ms - 1);
-  return { ...loss, lastMs: previous };
-}
-
-/** Whether `run` is a rerun whose failure would take the place of other runs that are lost. */
-function wouldHide({ scheduledAtMs: ms, isManual }: Run, loss: Loss): boolean {
-  return isManual === true && ms <= loss.lastMs && !isOnlyRun(ms, loss);
-}
-
-function isOnlyRun(ms: number, { firstMs, lastMs }: Loss): boolean {
-  return ms === firstMs && ms === lastMs;
 }

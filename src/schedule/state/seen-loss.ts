@@ -1,5 +1,7 @@
+import { type LostRuns, lostRunsOf, rangesOf } from '../../wire/lost-runs.ts';
 import type { Calendar } from '../calendar/calendar.ts';
 import { recentOf } from './recent.ts';
+import { withoutRun } from './run-ranges.ts';
 import type { Runs, State } from './state.ts';
 
 /** Spans several scrapes, because the next run may succeed, and clear a loss, before the first of them. */
@@ -8,12 +10,10 @@ export const RECENT_LOSS_MS: number = 5 * 60_000;
 /** Remembers a stored loss for as long as the leader's metrics report it, so that any instance can show it. */
 export class SeenLoss {
   readonly #calendar: Calendar;
-  /** The last loss that was seen in the state. */
+  /** The last loss that was seen in the state, before any of its runs was redone. */
   #stored: Runs | null = null;
-  /** What remains of it. A range can shrink only at its ends. */
-  #runs: Runs | null = null;
-  /** The times within `#runs` that have been run again successfully. */
-  readonly #completed = new Set<number>();
+  /** What remains of it. */
+  #ranges: readonly Runs[] = [];
   #lostAtMs = -Infinity;
 
   constructor(calendar: Calendar) {
@@ -23,37 +23,36 @@ export class SeenLoss {
   observe(state: State): void {
     const { loss, run } = state;
     if (loss === undefined) {
-      this.#runs &&= this.#remaining(this.#runs, state);
+      if (this.#ranges.length > 0) this.#dropCompleted(state);
       return;
     }
     const { firstMs, lastMs, clearedFromMs } = loss;
-    this.#stored = this.#runs = { firstMs, lastMs };
-    this.#completed.clear();
+    const stored = this.#stored;
+    const isRemainder = stored !== null && stored.firstMs <= firstMs && lastMs <= stored.lastMs;
+    if (!isRemainder) this.#stored = { firstMs, lastMs };
+    this.#ranges = rangesOf(loss);
     // Use stored times, or a process that has just started would mistake an old loss for a recent one.
     // `clearedFromMs` is the time of a skip, or the due time of a failed run.
     const failedAtMs = run?.scheduledAtMs === lastMs ? run.finishedAtMs : null;
     this.#lostAtMs = Math.max(this.#lostAtMs, failedAtMs ?? clearedFromMs);
   }
 
-  recentRuns(nowMs: number): Runs | null {
-    return Math.abs(nowMs - this.#lostAtMs) < RECENT_LOSS_MS ? this.#runs : null;
+  recentRuns(nowMs: number): LostRuns | null {
+    return Math.abs(nowMs - this.#lostAtMs) < RECENT_LOSS_MS ? lostRunsOf(this.#ranges) : null;
   }
 
   /** Whether `runs` were part of the last stored loss, and all of that loss has been run again. */
   isMadeUp({ firstMs, lastMs }: Runs): boolean {
     const stored = this.#stored;
-    return this.#runs === null && stored !== null && firstMs <= stored.lastMs && stored.firstMs <= lastMs;
+    return (
+      this.#ranges.length === 0 && stored !== null && firstMs <= stored.lastMs && stored.firstMs <= lastMs
+    );
   }
 
   /** A follower does not read every state, so the history counts too, unless it predates the loss. */
-  #remaining({ firstMs, lastMs }: Runs, state: State): Runs | null {
+  #dropCompleted(state: State): void {
     const later = recentOf(state).filter(({ finishedAtMs }) => (finishedAtMs ?? 0) >= this.#lostAtMs);
-    for (const { result, scheduledAtMs: ms } of state.run === null ? later : [...later, state.run])
-      if (result === 'succeeded' && firstMs <= ms && ms <= lastMs) this.#completed.add(ms);
-    let [first, last] = [firstMs, lastMs];
-    while (first < last && this.#completed.has(first)) first = Math.min(this.#calendar.next(first), last);
-    while (first < last && this.#completed.has(last))
-      [last = first] = this.#calendar.backwards(first, last - 1);
-    return this.#completed.has(first) ? null : { firstMs: first, lastMs: last };
+    for (const { result, scheduledAtMs } of state.run === null ? later : [...later, state.run])
+      if (result === 'succeeded') this.#ranges = withoutRun(this.#ranges, scheduledAtMs, this.#calendar);
   }
 }

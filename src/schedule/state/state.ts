@@ -1,5 +1,6 @@
 // The stored state of one schedule, and its pure transitions. Times are in ms since the epoch.
 import { RaftError } from '../../core/errors.ts';
+import type { LostRuns, RunRange } from '../../wire/lost-runs.ts';
 import type { ScheduleRunStatus } from '../../wire/metrics-reply.ts';
 
 export const FORMAT_VERSION = 1;
@@ -39,27 +40,27 @@ export interface State {
    */
   readonly canceled?: string | undefined;
   readonly loss?: Loss | undefined;
+  /** Who made the current attempt, and whether it was aborted. Read it with `notesOf`, which validates it. */
+  readonly notes?: unknown;
   /** The history, which `isState` does not validate. Read it with `recentOf`. */
   readonly recent?: unknown;
 }
 
-/** A range of runs, given by their first and last `scheduledAt`. */
-export interface Runs {
-  readonly firstMs: number;
-  readonly lastMs: number;
-}
+export type Runs = RunRange;
 
 /**
- * The most recent runs that will never complete. They are stored in the state, so that every node's health
- * shows them, even after a deploy.
+ * The runs that will not complete by themselves. They are stored in the state, so that every node's health
+ * shows them, even after a deploy. `isState` does not validate `ranges`, so read them with `rangesOf`.
  */
-export interface Loss extends Runs {
-  readonly cause: 'failed' | 'skipped';
+export interface Loss extends LostRuns {
+  readonly cause: 'failed' | 'skipped' | 'mixed';
   /**
    * The health report lists these lost runs until they are made up for, or a later run succeeds. A regular run
    * counts only if it was due at or after this time.
    */
   readonly clearedFromMs: number;
+  /** Set if a later run has succeeded, but was due too early to count. The next loss of regular runs replaces this one. */
+  readonly isOvertaken?: boolean;
 }
 
 interface Definition {
@@ -175,6 +176,13 @@ export function isUnfinished(run: Run | null): run is Run {
 /** Whether an operator has canceled the run during or after this attempt. */
 export function isCanceled({ canceled }: State, { attemptId }: Run): boolean {
   return canceled !== undefined && canceled === attemptId;
+}
+
+/** Removes what only explains the runs to an operator. A store may do so at any time, rather than reject a write. */
+export function withoutDetails({ recent: _recent, notes: _notes, ...state }: State): State {
+  if (state.loss?.ranges === undefined) return state;
+  const { ranges: _ranges, ...loss } = state.loss;
+  return { ...state, loss };
 }
 
 /** Whether two copies of the state come from the same write. */

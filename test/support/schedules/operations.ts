@@ -212,7 +212,7 @@ export class Operations {
         !this.#completed.has(tick) &&
         !this.#abandoned.has(tick) &&
         !this.#isForgotten(tick) &&
-        !this.unconfirmedSkips.excused.some(({ firstMs, lastMs }) => tick >= firstMs && tick <= lastMs) &&
+        !this.unconfirmedSkips.excuses(tick) &&
         !lost.some(([first, last]) => tick >= first && tick <= last),
     );
   }

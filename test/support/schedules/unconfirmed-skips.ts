@@ -1,12 +1,14 @@
 import type { RaftNode } from 'raftbeat';
 import type { SharedRecord } from 'raftbeat/replicas';
-import { runsOf } from '../../../src/schedule/reporting/reports.ts';
 import { decodeDocument } from '../../../src/schedule/state/record-document.ts';
 import type { Loss, State } from '../../../src/schedule/state/state.ts';
+import { describeRuns, rangesOf } from '../../../src/wire/lost-runs.ts';
 import type { Instance } from './service.ts';
 
 interface Skip {
   readonly loss: Loss;
+  /** The runs that were lost before, which this skip does not excuse. */
+  readonly earlier: Loss | undefined;
   readonly writer: Instance;
   readonly writeId: string;
   isStored: boolean;
@@ -24,12 +26,20 @@ const ignore = (): void => {};
 export class UnconfirmedSkips {
   /** By `clearedFromMs`, which is the time of the skip. Later writes copy it. */
   readonly #skips = new Map<number, Skip>();
+  /** The loss in the state that each instance has received last. */
+  readonly #received = new Map<Instance, Loss | undefined>();
 
   /** The skips that were stored and shown in health, but whose writer could not learn that. */
   get excused(): Loss[] {
-    return [...this.#skips.values()]
-      .filter(({ wasInHealth, isConfirmed }) => wasInHealth && !isConfirmed)
-      .map(({ loss }) => loss);
+    return this.#excused.map(({ loss }) => loss);
+  }
+
+  get #excused(): Skip[] {
+    return [...this.#skips.values()].filter(({ wasInHealth, isConfirmed }) => wasInHealth && !isConfirmed);
+  }
+
+  excuses(tick: number): boolean {
+    return this.#excused.some(({ loss, earlier }) => lists(loss, tick) && !lists(earlier, tick));
   }
 
   /** Call this before the instance registers the schedule. The wrappers add no delay, so seeds keep their stories. */
@@ -42,7 +52,12 @@ export class UnconfirmedSkips {
     const messages = instances.flatMap(({ faults }) => faults.map(({ message }) => message));
     for (const skip of this.#skips.values())
       skip.wasInHealth ||=
-        skip.isStored && messages.some((message) => message.includes(`skipped the ${runsOf(skip.loss)};`));
+        skip.isStored &&
+        messages.some((message) =>
+          message.includes(
+            `${skip.loss.cause === 'mixed' ? 'skipped or gave up on' : 'skipped'} the ${describeRuns(skip.loss)};`,
+          ),
+        );
   }
 
   #watchRegistry(instance: Instance, node: RaftNode): void {
@@ -76,19 +91,38 @@ export class UnconfirmedSkips {
   }
 
   #onSent(writer: Instance, state: State | undefined): void {
-    if (state?.loss?.cause !== 'skipped' || this.#skips.has(state.loss.clearedFromMs)) return;
+    if (!hasSkip(state) || this.#skips.has(state.loss.clearedFromMs)) return;
     const { loss, writeId } = state;
     const progress = { isStored: false, wasInHealth: false, isConfirmed: false };
-    this.#skips.set(loss.clearedFromMs, { loss, writer, writeId, ...progress });
+    this.#skips.set(loss.clearedFromMs, {
+      loss,
+      earlier: this.#received.get(writer),
+      writer,
+      writeId,
+      ...progress,
+    });
   }
 
   #onReceived(receiver: Instance, state: State | undefined): void {
-    if (state?.loss?.cause !== 'skipped') return;
+    this.#received.set(receiver, state?.loss);
+    if (!hasSkip(state)) return;
     const skip = this.#skips.get(state.loss.clearedFromMs);
     if (skip === undefined) return;
     skip.isStored = true;
     skip.isConfirmed ||= receiver === skip.writer && state.writeId === skip.writeId;
   }
+}
+
+/** A failure that joins a skip can set `clearedFromMs` to the time of its run. */
+function hasSkip(state: State | undefined): state is State & { readonly loss: Loss } {
+  const { loss, run } = state ?? {};
+  return loss?.cause === 'skipped' || (loss?.cause === 'mixed' && loss.clearedFromMs !== run?.scheduledAtMs);
+}
+
+function lists(loss: Loss | undefined, tick: number): boolean {
+  return (
+    loss !== undefined && rangesOf(loss).some(({ firstMs, lastMs }) => firstMs <= tick && tick <= lastMs)
+  );
 }
 
 /** Returns the state of the record's only schedule. */

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { rangesOf } from '../../../src/wire/lost-runs.ts';
 import { A } from '../../support/constants.ts';
 import { forbidUnhandledRejections } from '../../support/promises.ts';
 import { delay, fail, iso, type ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.ts';
@@ -158,13 +159,15 @@ describe('after the runs at -30, -20 and -10 s were lost,', () => {
     ['the last', [-10], [], [-30, -20]],
     ['both ends', [-30, -10], [], [-20, -20]],
     ['all of them', [-30, -10, -20], [], null],
-    ['the one in the middle', [-20], [], [-30, -10]],
+    ['the one in the middle', [-20], [], [-30, -30, -10, -10]],
+    ['the one in the middle, and then the others', [-20, -30, -10], [], null],
     ['an older run', [-40], [], [-30, -10]],
     ['a later time', [-5], [], null],
     ['the first, which fails once', [-30, -30], [1], [-20, -10]],
     ['the last, which fails', [-10], [1], [-30, -10]],
     ['an older run, which fails once', [-40, -40], [1], [-30, -10]],
-    ['a later time, which fails', [-5], [1], [-5, -5]],
+    ['a later time, which fails', [-5], [1], [-30, -10, -5, -5]],
+    ['a later time, which fails once', [-5, -5], [1], [-30, -10]],
   ])('a rerun of %s leaves the right runs in the fault', async (_, reruns, failing, left) => {
     const job = (): unknown => failing.some((count) => count === cluster.attempts.length) && fail();
     const { cluster } = singleNode({ maxAttempts: 1 }, job, new ScheduleRecord().edit({ loss }));
@@ -173,9 +176,10 @@ describe('after the runs at -30, -20 and -10 s were lost,', () => {
       await runAgain(cluster, wallMs(seconds));
     }
     await cluster.runTo(9);
-    const [firstMs, lastMs] = left?.map(wallMs) ?? [];
+    const { lostRuns } = cluster.status ?? {};
+    const ends = lostRuns && rangesOf(lostRuns).flatMap(({ firstMs, lastMs }) => [firstMs, lastMs]);
     expect(cluster.ticks()).toEqual(reruns);
-    expect(cluster.status?.lostRuns).toEqual(left === null ? undefined : { firstMs, lastMs });
+    expect(ends).toEqual(left?.map(wallMs));
     expect(cluster.faults()).toHaveLength(left === null ? 0 : 1);
   });
 });
@@ -234,5 +238,7 @@ test('a run that was made up for does not return to the fault with the next fail
   await cluster.runTo(21);
   await runAgain(cluster, wallMs(20));
   await cluster.runTo(31);
-  expect(cluster.status?.lostRuns).toEqual({ firstMs: wallMs(30), lastMs: wallMs(30) });
+  expect(cluster.status?.lostRuns?.ranges).toEqual(
+    [10, 30].map(wallMs).map((ms) => ({ firstMs: ms, lastMs: ms })),
+  );
 });

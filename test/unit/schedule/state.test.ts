@@ -20,7 +20,7 @@ const RUN: Run = {
   finishedAtMs: null,
   retryAtMs: null,
 };
-const LOSS = { cause: 'failed', firstMs: 500, lastMs: 500, clearedFromMs: 1_000 } as const;
+const LOSS = { cause: 'skipped', firstMs: 0, lastMs: 0, clearedFromMs: 1_000 } as const;
 const STATE: State = {
   version: 1,
   writeId: 'write',
@@ -82,11 +82,14 @@ test.each([
 
 test.each([
   [{ result: 'succeeded' }, undefined],
-  [{ result: 'succeeded', scheduledAtMs: 999 }, LOSS],
+  [
+    { result: 'succeeded', scheduledAtMs: 999 },
+    { ...LOSS, isOvertaken: true },
+  ],
   [{ result: 'succeeded', scheduledAtMs: 999, isManual: true }, undefined],
   [{ result: 'running' }, LOSS],
   [{ result: 'failed', retryAtMs: 2_000 }, LOSS],
-  [{ result: 'failed' }, { ...LOSS, firstMs: 500, lastMs: 1_000 }],
+  [{ result: 'failed' }, { ...LOSS, cause: 'mixed', lastMs: 1_000 }],
 ] as const)(
   'given the run %j, withRun() sets `loss` to %j (`loss` tracks failed or skipped runs)',
   (change, loss) => {
