@@ -5,8 +5,9 @@ import { reasonOf } from '../../runtime/reason.ts';
 import type { AttemptFields } from '../../runtime/reporting/logger.ts';
 import { ATTEMPT_FIELDS, type ScheduleLog } from '../../runtime/reporting/reporter.ts';
 import { maskUrls } from '../../runtime/short-error.ts';
+import { describeRuns } from '../../wire/lost-runs.ts';
 import type { AttemptCounts, JobFault, ScheduleAttempt } from '../../wire/metrics-reply.ts';
-import { type AttemptNotes, entryOf, recentOf } from '../state/recent.ts';
+import { type AttemptNotes, entryOf, knownAttemptsOf, recentOf } from '../state/recent.ts';
 import { RECENT_LOSS_MS, type SeenLoss } from '../state/seen-loss.ts';
 import { isCanceled, type Loss, type Run, type Runs, type State } from '../state/state.ts';
 import type { FailedRuns } from './failed-runs.ts';
@@ -104,10 +105,11 @@ export class Reports {
     if (this.#localLoss !== null)
       return this.#fault('failed', this.#localLoss.text + this.#why(state, this.#localLoss.scheduledAtMs));
     if (loss !== undefined) {
-      const runs = `the ${runsOf(loss)}; use runNow(), the dashboard or the CLI to make up for a run`;
-      if (loss.cause !== 'failed') return this.#fault('failed', `skipped ${runs}`);
+      const runs = `the ${describeRuns(loss)}; use runNow(), the dashboard or the CLI to make up for a run`;
+      if (loss.cause === 'skipped') return this.#fault('failed', `skipped ${runs}`);
       const advice = mayHaveFinished(loss, state) ? CHECK_ADVICE : '';
-      return this.#fault('failed', `gave up on ${runs}${advice}${this.#why(state, loss.lastMs)}`);
+      const verb = loss.cause === 'failed' ? 'gave up on' : 'skipped or gave up on';
+      return this.#fault('failed', `${verb} ${runs}${advice}${this.#why(state, loss.lastMs)}`);
     }
     if (run === null || run.retryAtMs === null || run.result === 'pending') return null;
     const text = `will retry the run for ${iso(run.scheduledAtMs)} at ${iso(run.retryAtMs)}`;
@@ -309,7 +311,7 @@ export class Reports {
   /** @param isFault false for runs that a pause has skipped */
   skipped(loss: Loss, reason: string, isFault: boolean): void {
     if (isFault) this.#noteLoss(loss);
-    this.warn('SCHEDULE_SKIPPED', `skipped the missed ${runsOf(loss)}; ${reason}`);
+    this.warn('SCHEDULE_SKIPPED', `skipped the missed ${describeRuns(loss)}; ${reason}`);
   }
 
   /**
@@ -367,7 +369,7 @@ export class Reports {
   #why(state: State, scheduledAtMs: number | undefined): string {
     const isFailure = (entry: ScheduleAttempt): boolean =>
       entry.scheduledAtMs === scheduledAtMs && entry.result in ENDINGS;
-    const stored = recentOf(state).findLast(isFailure);
+    const stored = knownAttemptsOf(state).findLast(isFailure);
     const own = this.#lastFailure;
     const isOwnLatest = own !== null && isFailure(own) && own.startedAtMs >= (stored?.startedAtMs ?? 0);
     const failure = isOwnLatest ? own : stored;
@@ -398,10 +400,6 @@ export class Reports {
   #message(text: string): string {
     return `${this.subject} ${text}`;
   }
-}
-
-export function runsOf({ firstMs, lastMs }: Runs): string {
-  return firstMs === lastMs ? `run for ${iso(firstMs)}` : `runs from ${iso(firstMs)} through ${iso(lastMs)}`;
 }
 
 /** Returns the duration of an attempt that has ended. It is 0 if the wall clock stepped back meanwhile. */

@@ -4,6 +4,7 @@
 // a damaged entry is ignored.
 import { isIncomplete } from '../../wire/attempts.ts';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.ts';
+import { notesOf, withNotes } from './attempt-notes.ts';
 import { rankAttempts } from './history-ranking.ts';
 import { isCanceled, isTime, isUnfinished, type Run, type State } from './state.ts';
 
@@ -11,6 +12,8 @@ import { isCanceled, isTime, isUnfinished, type Run, type State } from './state.
 const KEPT = 5;
 
 const RESULTS: readonly unknown[] = ['running', 'succeeded', 'failed', 'timedOut', 'interrupted'];
+
+const UNKNOWN_INSTANCE = 'an unknown instance';
 
 export const HISTORY_MODES = ['full', 'no-errors', 'none'] as const;
 export type HistoryMode = (typeof HISTORY_MODES)[number];
@@ -27,6 +30,25 @@ export function recentOf(state: unknown): readonly ScheduleAttempt[] {
   return Array.isArray(recent) ? recent.filter(isAttempt) : [];
 }
 
+/** Returns the history, and the current attempt too if its entry was evicted or never stored. */
+export function knownAttemptsOf(state: State): readonly ScheduleAttempt[] {
+  const { run } = state;
+  const entries = recentOf(state);
+  if (run === null || entries.some((entry) => isEntryOf(run, entry))) return entries;
+  const wasCanceled = isCanceled(state, run);
+  // A cancel must show even without notes. The job may then have stopped early, so its return counts as aborted.
+  const assumed = { instance: UNKNOWN_INSTANCE, wasAborted: run.result === 'succeeded' };
+  const notes = notesOf(state) ?? (wasCanceled ? assumed : null);
+  const entry = notes && entryOf(run, notes);
+  if (entry === null) return entries;
+  // After a former leader's late success, the current leader's retry is the newer attempt.
+  const at = entries.findIndex((other) => isRetryOf(run, other) && other.startedAtMs > run.startedAtMs);
+  return entries.toSpliced(at < 0 ? entries.length : at, 0, {
+    ...entry,
+    ...(wasCanceled && { wasCanceled }),
+  });
+}
+
 /**
  * Returns the history as operators see it. Only the state's current attempt can still be running, or the
  * current leader's retry if a former leader has stored a late success.
@@ -37,20 +59,21 @@ export function attemptsOf(state: State, leaderTerm: number | null = null): read
     if (run?.result === 'running') return isEntryOf(run, entry);
     return leaderTerm !== null && run?.term === leaderTerm && isRetryOf(run, entry);
   };
-  return withSuperseded(recentOf(state), run).map((entry) =>
+  return withSuperseded(knownAttemptsOf(state), state).map((entry) =>
     entry.result === 'running' && !isRunning(entry) ? { ...entry, result: 'unknown' } : entry,
   );
 }
 
 /**
- * Updates the history to match the state's current attempt.
+ * Updates the history and the notes to match the state's current attempt.
  * @param own null unless this instance made that attempt. The entry of another instance is never created here
  */
-export function withRecent(state: State, mode: HistoryMode, own: AttemptNotes | null): State {
+export function withRecent(written: State, mode: HistoryMode, own: AttemptNotes | null): State {
+  const state = withNotes(written, own);
   if (mode === 'none') return withEntries(state, []);
   const { run } = state;
   const entries =
-    run === null ? recentOf(state) : trimmed(withSuperseded(updated(recentOf(state), run, own), run), run);
+    run === null ? recentOf(state) : trimmed(withSuperseded(updated(recentOf(state), run, own), state), run);
   const kept = mode === 'full' ? entries : entries.map(({ error: _, ...entry }) => entry);
   return withCanceledEntry(withEntries(state, kept));
 }
@@ -81,7 +104,7 @@ export function withLateEntry(state: State, outcome: Run, notes: AttemptNotes): 
  * replaced attempt completed its run, because that success may have been stored without its entry.
  */
 export function withClaim(state: State, claim: Run): State {
-  const { canceled: _, ...rest } = withEntries(state, withSuperseded(recentOf(state), state.run));
+  const { canceled: _, ...rest } = withEntries(state, withSuperseded(recentOf(state), state));
   return { ...rest, run: claim };
 }
 
@@ -126,9 +149,10 @@ function updated(
  * Marks the earlier attempts of a run that has completed. They outlast its success in the history, and would
  * otherwise invite an operator to repeat the run.
  */
-function withSuperseded(entries: readonly ScheduleAttempt[], run: Run | null): readonly ScheduleAttempt[] {
-  if (run?.result !== 'succeeded' || entries.some((entry) => entry.wasAborted && isEntryOf(run, entry)))
-    return entries;
+function withSuperseded(entries: readonly ScheduleAttempt[], state: State): readonly ScheduleAttempt[] {
+  const { run } = state;
+  if (run?.result !== 'succeeded' || notesOf(state)?.wasAborted) return entries;
+  if (entries.some((entry) => entry.wasAborted && isEntryOf(run, entry))) return entries;
   const isEarlier = (entry: ScheduleAttempt): boolean =>
     entry.scheduledAtMs === run.scheduledAtMs && isIncomplete(entry);
   return entries.map((entry) => (isEarlier(entry) ? { ...entry, isSuperseded: true } : entry));

@@ -5,8 +5,7 @@ import { errorField } from '../../runtime/errors.ts';
 import { reasonOf } from '../../runtime/reason.ts';
 import { byteLength } from '../../wire/byte-length.ts';
 import { fitHistory, HISTORY_BYTES } from './history-budget.ts';
-import { recentOf, withEntries } from './recent.ts';
-import { checkVersion, FORMAT_VERSION, type State } from './state.ts';
+import { checkVersion, FORMAT_VERSION, isState, withoutDetails } from './state.ts';
 
 /** How databases describe a value that does not fit. */
 const SIZE_ERROR = /too (?:large|long|big)|size|length|check constraint/i;
@@ -23,17 +22,24 @@ export interface Document {
 }
 
 /**
- * Encodes `states` with as much history as fits. The result exceeds `maxBytes` only if it has no history left.
+ * Encodes `states` with as much history as fits. The result exceeds `maxBytes` only if it has no details left.
  */
 export function encodeDocument(states: ReadonlyMap<string, unknown>, maxBytes: number = Infinity): Document {
-  const encode = (historyBytes: number): Document => {
-    const fitted = fitHistory(states, historyBytes);
-    const text = JSON.stringify({ version: FORMAT_VERSION, schedules: Object.fromEntries(fitted) });
-    return { text, states: fitted };
-  };
-  const document = encode(HISTORY_BYTES);
-  const isTooLarge = maxBytes < Infinity && byteLength(document.text) > maxBytes;
-  return isTooLarge ? encode(maxBytes - byteLength(encode(0).text)) : document;
+  const document = documentOf(fitHistory(states, HISTORY_BYTES));
+  if (maxBytes === Infinity || byteLength(document.text) <= maxBytes) return document;
+  const withoutHistory = fitHistory(states, 0);
+  const leftBytes = maxBytes - byteLength(documentOf(withoutHistory).text);
+  if (leftBytes >= 0) return documentOf(fitHistory(states, leftBytes));
+  return documentOf(new Map([...withoutHistory].map(([name, state]) => [name, bareOf(state)])));
+}
+
+/** Returns a stored value without its details. Leaves it alone if it is damaged, or has a newer format. */
+export function bareOf(value: unknown): unknown {
+  return isState(value) ? withoutDetails(value) : value;
+}
+
+function documentOf(states: Document['states']): Document {
+  return { text: JSON.stringify({ version: FORMAT_VERSION, schedules: Object.fromEntries(states) }), states };
 }
 
 /**
@@ -59,13 +65,16 @@ export function fallbackDocument(
   return document.text === rejected.text ? null : document;
 }
 
-/** Replaces the non-ASCII characters of the history, except those that the record already holds. */
+/** Replaces the non-ASCII characters of the history and notes, except those that the record already holds. */
 function withKnownCharacters(states: Document['states'], storedText: string): Document['states'] {
   const known = new Set(storedText.match(NON_ASCII));
   const replace = (state: unknown): unknown => {
-    const entries = recentOf(state);
-    const text = JSON.stringify(entries).replace(NON_ASCII, (each) => (known.has(each) ? each : '?'));
-    return entries.length === 0 ? state : withEntries(state as State, JSON.parse(text));
+    if (!isState(state)) return state;
+    const { recent, notes } = state;
+    const text = JSON.stringify({ recent, notes }).replace(NON_ASCII, (each) =>
+      known.has(each) ? each : '?',
+    );
+    return { ...state, ...JSON.parse(text) };
   };
   return new Map([...states].map(([name, state]) => [name, replace(state)]));
 }

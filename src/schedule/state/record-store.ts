@@ -4,8 +4,13 @@ import { RecordClient } from '../../replicas/record-client.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { errorField } from '../../runtime/errors.ts';
 import type { RaftWarning } from '../../runtime/health/warnings.ts';
-import { withEntries } from './recent.ts';
-import { type Document, decodeDocument, encodeDocument, fallbackDocument } from './record-document.ts';
+import {
+  bareOf,
+  type Document,
+  decodeDocument,
+  encodeDocument,
+  fallbackDocument,
+} from './record-document.ts';
 import type { State } from './state.ts';
 import type { StateStore } from './store.ts';
 import { WriteVolume } from './write-volume.ts';
@@ -290,9 +295,7 @@ function isSameValue(a: unknown, b: unknown): boolean {
   return a === b || JSON.stringify(a) === JSON.stringify(b);
 }
 
-/** Ignores the history, which the write of any other schedule may have shortened. */
+/** Ignores the details, which the write of any other schedule may have shortened. */
 function isSameState(a: unknown, b: unknown): boolean {
-  const withoutHistory = (state: unknown): unknown =>
-    Object(state).recent === undefined ? state : withEntries(state as State, []);
-  return a === b || isSameValue(withoutHistory(a), withoutHistory(b));
+  return a === b || isSameValue(bareOf(a), bareOf(b));
 }

@@ -5,7 +5,7 @@ import type { CallLimit } from '../../runtime/call-limit.ts';
 import { errorField } from '../../runtime/errors.ts';
 import type { Scheduling } from '../../runtime/jobs/schedule-host.ts';
 import { withEntries } from './recent.ts';
-import type { State } from './state.ts';
+import { type State, withoutDetails } from './state.ts';
 
 /**
  * A handle on the stored state of one schedule, used by the schedule's runner or by a `ScheduleControl`.
@@ -36,7 +36,7 @@ export interface StateStore {
 
 /**
  * Keeps a schedule's state under its own registry key. The history is left out if the registry is short of
- * space, or rejects the value for its size.
+ * space, and all details if it rejects the value for its size.
  */
 export function inRegistry(
   node: RaftNode,
@@ -82,8 +82,8 @@ export function inRegistry(
       try {
         ifTimestamp = await publish(isHalfFull() ? withEntries(state, []) : state);
       } catch (error) {
-        if (errorField(error, 'code') !== 'TOO_LARGE' || state.recent === undefined) throw error;
-        ifTimestamp = await publish(withEntries(state, []));
+        if (errorField(error, 'code') !== 'TOO_LARGE') throw error;
+        ifTimestamp = await publish(withoutDetails(state));
       }
     },
     close: () => void node.unlisten(key, onDatum),

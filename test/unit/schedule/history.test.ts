@@ -3,6 +3,7 @@ import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
 import { declareOpen } from '../../../src/runtime/open-endpoints.ts';
+import { recentOf } from '../../../src/schedule/state/recent.ts';
 import { isUnauthenticated } from '../../../src/transports/http/exposure.ts';
 import { cleanups } from '../../support/cleanups.ts';
 import { A } from '../../support/constants.ts';
@@ -237,7 +238,7 @@ describe('the history', () => {
     const { cluster } = singleNode({ history: history as never, maxAttempts: 1 }, fail, record);
     await cluster.runTo(12);
     expect(record.value).not.toContain('mail server');
-    expect(results(cluster.history)).toEqual(kept);
+    expect(results(recentOf(record.state))).toEqual(kept);
     expect(cluster.faults()).toMatchObject(fault('failed', `on ${A}: mail server is down`));
   });
 
