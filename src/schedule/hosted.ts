@@ -5,6 +5,7 @@ import type { UnreadableState } from '../wire/schedules.ts';
 import { storeCancel } from './cancel.ts';
 import type { ScheduleControl } from './control.ts';
 import type { Registration } from './registration.ts';
+import { blockedFault } from './reporting/overdue.ts';
 import { statusOf, unreadableOf } from './reporting/status.ts';
 import { runAgain } from './run-again.ts';
 import { attemptsOf } from './state/recent.ts';
@@ -21,7 +22,7 @@ export class Hosted implements HostedSchedule {
 
   constructor(schedule: Registration, { namePrefix, fault, control }: HostedParts) {
     this.namePrefix = namePrefix;
-    this.fault = fault;
+    this.fault = () => fault() ?? blockedFault(schedule);
     this.#schedule = schedule;
     this.#control = control;
   }

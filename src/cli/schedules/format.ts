@@ -115,7 +115,10 @@ function problemsOf(schedule: ScheduleReport): readonly string[] {
 function stateOf(schedule: ScheduleReport): string {
   const { fault, pausedAtMs, unreadable } = schedule;
   const loss = describeRecentLoss(schedule) && 'run lost';
-  const problem = fault?.state ?? (cancelingAttemptOf(schedule) && 'canceling');
+  // A canceled job that runs on also makes the next run late.
+  const isCanceling =
+    cancelingAttemptOf(schedule) !== undefined && (fault?.state ?? 'retrying') === 'retrying';
+  const problem = isCanceling ? 'canceling' : fault?.state;
   const states = [unreadable && 'unknown', problem, loss, pausedAtMs !== undefined && 'paused'];
   return states.filter(Boolean).join(', ') || 'ok';
 }

@@ -1,7 +1,10 @@
+import { REPEAT_MS } from '../../runtime/jobs/idle-warnings.ts';
 import { reasonOf } from '../../runtime/reason.ts';
+import type { JobFault } from '../../wire/metrics-reply.ts';
 import type { Registration } from '../registration.ts';
 import type { State } from '../state/state.ts';
 import { iso } from './reports.ts';
+import { unreadableOf } from './status.ts';
 import type { Election, OverdueMemory, Suspicion } from './suspicion.ts';
 
 /**
@@ -9,6 +12,11 @@ import type { Election, OverdueMemory, Suspicion } from './suspicion.ts';
  * replace each other faster than they can start the run would hide it forever.
  */
 const MAX_RESTARTS = 4;
+
+/** How long after its due time a run is first suspected, as a share of `failoverMs`. */
+const FIRST_CHECK = 1 / 4;
+
+const STILL_RUNNING = 'the previous run has not ended';
 
 /** A run that the leader should start at `fromMs` or later. */
 interface Due {
@@ -28,12 +36,13 @@ export interface Obstacles {
  * Reports a due run that does not start. The check is active on nodes that cannot start the run themselves:
  * on followers, and on a leader whose previous run has not ended. Only a follower can notice that the leader
  * lacks the schedule. A lasting lack of a leader is not reported, because `NO_LEADER` covers that case.
+ * The warning is repeated for as long as the run waits.
  */
 export class OverdueWatch {
   readonly #schedule: Registration;
   #memory: OverdueMemory = { suspicion: null };
-  /** The `since` of the last suspicion that this watch has reported. */
-  #reportedSince: number | null = null;
+  /** The `since` of the last suspicion that this watch has reported, and when to repeat that report. */
+  #reported: { readonly since: number; readonly repeatAt: number } | null = null;
 
   constructor(schedule: Registration) {
     this.#schedule = schedule;
@@ -60,12 +69,12 @@ export class OverdueWatch {
    * @returns the wall-clock time at which to check again, unless the state changes
    */
   async check(obstacles: Obstacles, refresh: () => Promise<unknown>): Promise<number> {
-    const { clock, failoverMs, runLeaseMs, reports } = this.#schedule;
+    const { clock, runLeaseMs, reports } = this.#schedule;
     const { isBlocked } = obstacles;
     const untilMs = this.#updateSuspicion(isBlocked);
     const { suspicion } = this.#memory;
     if (!this.#isReported) reports.onTime();
-    if (suspicion === null || this.#isReported || clock.now() - suspicion.since < failoverMs) return untilMs;
+    if (suspicion === null || clock.now() < this.#reportAt(suspicion)) return untilMs;
     if (!suspicion.hasLeader && suspicion.changes <= MAX_RESTARTS) return untilMs;
     const reason = await refresh().then(
       () => reasonFor(suspicion, obstacles, runLeaseMs),
@@ -73,16 +82,18 @@ export class OverdueWatch {
     );
     const nextMs = this.#updateSuspicion(isBlocked);
     if (this.#memory.suspicion?.since !== suspicion.since) return nextMs;
-    this.#reportedSince = suspicion.since;
-    reports.delayed(
-      'SCHEDULE_OVERDUE',
-      `is overdue with the run for ${iso(suspicion.scheduledAtMs)}; ${reason}`,
-    );
-    return nextMs;
+    this.#reported = { since: suspicion.since, repeatAt: clock.now() + REPEAT_MS };
+    reports.delayed('SCHEDULE_OVERDUE', describeDelay(suspicion.scheduledAtMs, reason));
+    return Math.min(nextMs, clock.wallNow() + REPEAT_MS);
   }
 
   get #isReported(): boolean {
-    return this.#memory.suspicion?.since === this.#reportedSince;
+    return this.#reported !== null && this.#memory.suspicion?.since === this.#reported.since;
+  }
+
+  /** Returns when the next warning about a suspicion is due, on the monotonic clock. */
+  #reportAt({ since }: Suspicion): number {
+    return this.#reported?.since === since ? this.#reported.repeatAt : since + this.#schedule.failoverMs;
   }
 
   /** Updates which run is suspected of being overdue, and returns the wall-clock time of the next check. */
@@ -93,10 +104,11 @@ export class OverdueWatch {
     const due = this.#due(seen.state, term, isBlocked);
     const known = this.#memory.suspicion;
     this.#memory.suspicion = null;
+    if (due === null) return now + failoverMs;
     // Check slightly after the due time, so that a run that starts on time causes no extra wakeup on
     // followers.
-    if (due !== null && now < due.fromMs + failoverMs / 4) return due.fromMs + failoverMs / 4;
-    if (due === null) return now + failoverMs;
+    const checkMs = due.fromMs + failoverMs * FIRST_CHECK;
+    if (now < checkMs) return checkMs;
     const { scheduledAtMs } = due;
     const attempt = seen.state.run?.attempt;
     const isRunning = runLeaseMs !== undefined && seen.state.run?.result === 'running';
@@ -106,8 +118,8 @@ export class OverdueWatch {
     this.#memory.suspicion = isSame
       ? afterElection(known, election, clock.now())
       : { scheduledAtMs, attempt, isRunning, ...election, changes: 0, since: clock.now() };
-    const leftMs = this.#memory.suspicion.since + failoverMs - clock.now();
-    return now + (leftMs > 0 ? Math.ceil(leftMs) : failoverMs);
+    const leftMs = this.#reportAt(this.#memory.suspicion) - clock.now();
+    return now + (leftMs > 0 ? Math.min(Math.ceil(leftMs), failoverMs) : failoverMs);
   }
 
   /**
@@ -131,6 +143,29 @@ export class OverdueWatch {
   }
 }
 
+/**
+ * Returns the fault of a run that has waited too long for an attempt on any instance, judging by the stored times.
+ * Only the leader warns of that wait, but an operator may be looking at a follower.
+ */
+export function blockedFault(schedule: Registration): JobFault | null {
+  const { name, seen, clock, failoverMs, activation, reports } = schedule;
+  const { run, requestedRunAtMs = -Infinity } = seen.state;
+  if (run?.result !== 'running' || activation.isStandby || schedule.isOver()) return null;
+  // The time of a request is stored only if it is for the current time.
+  const dueMs = Math.min(seen.nextDueMs, requestedRunAtMs > run.startedAtMs ? requestedRunAtMs : Infinity);
+  const waitedMs = clock.wallNow() - Math.max(dueMs, run.startedAtMs);
+  if (waitedMs < failoverMs * (1 + FIRST_CHECK) || unreadableOf(schedule) !== null) return null;
+  return {
+    state: 'retrying',
+    message: `${reports.subject} ${describeDelay(dueMs, STILL_RUNNING)}`,
+    schedule: name,
+  };
+}
+
+function describeDelay(scheduledAtMs: number, reason: string): string {
+  return `is overdue with the run for ${iso(scheduledAtMs)}; ${reason}`;
+}
+
 function afterElection(suspicion: Suspicion, { term, hasLeader }: Election, now: number): Suspicion {
   if (suspicion.term === term && suspicion.hasLeader === hasLeader) return suspicion;
   const changed = { ...suspicion, term, hasLeader, changes: suspicion.changes + 1 };
@@ -143,8 +178,8 @@ function reasonFor(
   runLeaseMs: number | undefined,
 ): string {
   if (isRunning && !hasCall)
-    return `the previous run has not ended, and the schedule is waiting for another process's run lease. If that process has died, the lease expires after ${runLeaseMs} ms without a renewal (runLeaseMs)`;
-  if (isBlocked || isRunning) return 'the previous run has not ended';
+    return `${STILL_RUNNING}, and the schedule is waiting for another process's run lease. If that process has died, the lease expires after ${runLeaseMs} ms without a renewal (runLeaseMs)`;
+  if (isBlocked || isRunning) return STILL_RUNNING;
   if (changes > MAX_RESTARTS)
     return 'the leader keeps changing (see "The leader keeps changing" in troubleshooting.md)';
   return 'the leader lacks this schedule, has another definition of it, or is blocked';

@@ -1,8 +1,9 @@
+import type { RaftNode } from 'raftbeat';
 import { controlSchedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { A, B, C } from '../../support/constants.ts';
 import { forbidUnhandledRejections, gate } from '../../support/promises.ts';
-import { fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { fail, hang, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.ts';
 import { elected, FAILOVER_MS, fault, KINDS } from '../../support/schedules/service.ts';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.ts';
 
@@ -21,7 +22,7 @@ describe('when the leader has not registered a schedule, a follower', () => {
     return { cluster, record, leader, follower: followers[0], other: followers[1] };
   }
 
-  test('warns once when a run is late by 1.25 times `failoverMs`', async () => {
+  test('warns when a run is late by 1.25 times `failoverMs`', async () => {
     const { cluster, record, follower } = await onFollower();
     // Unrelated writes wake the follower, but must not change when it warns.
     for (const seconds of [8.5, 12.5]) {
@@ -38,6 +39,14 @@ describe('when the leader has not registered a schedule, a follower', () => {
     record.edit({ cursorMs: wallMs(20), run: storedRun(20) });
     await cluster.runTo(23.5);
     expect(cluster.faults(follower)).toEqual([]);
+  });
+
+  test('repeats the warning every minute, and keeps the fault in between', async () => {
+    const { cluster, follower } = await onFollower();
+    await cluster.runTo(76.2);
+    expect([cluster.warned('SCHEDULE_OVERDUE').length, cluster.faults(follower).length]).toEqual([1, 1]);
+    await cluster.runTo(76.3);
+    expect(cluster.warned('SCHEDULE_OVERDUE')).toHaveLength(2);
   });
 
   test("does not report a run as overdue if the run started after the follower's last poll", async () => {
@@ -113,6 +122,24 @@ test("the leader's health report shows a problem while a due run waits for the p
 });
 
 describe.each(KINDS)('on %s,', (kind) => {
+  test('the warning about a run that hangs is repeated every minute, until that run ends', async () => {
+    const job = gate();
+    const service = (await elected(kind)).add({}, () => job.shut);
+    await service.runTo(150);
+    job.open();
+    await service.runTo(220);
+    const warnings = service.problems.filter(({ code }) => code === 'SCHEDULE_OVERDUE');
+    expect(warnings.map(({ at }) => Math.floor(at / 1_000))).toEqual([26, 86, 146]);
+  });
+
+  test('without a logger or a listener, each repetition is printed', async () => {
+    const print = vi.spyOn(console, 'error').mockImplementation(() => {});
+    const service = (await elected(kind)).add({}, hang);
+    for (const { process } of service.instances) (process as RaftNode).removeAllListeners('warning');
+    await service.runTo(150);
+    expect(print.mock.calls.filter(([line]) => line.includes('SCHEDULE_OVERDUE'))).toHaveLength(3);
+  });
+
   test.each([undefined, 20_000])(
     'a run that waits behind a slow retry is reported as overdue (runLeaseMs: %s)',
     async (runLeaseMs) => {
