@@ -1,7 +1,7 @@
 import { describeAbortedReturn, outcomeOfRun } from '../../wire/attempts.ts';
 import type { ScheduleReport } from '../../wire/schedules.ts';
 import { find, show } from './dom.ts';
-import { moment } from './format.ts';
+import { inTimeZone, moment } from './format.ts';
 import { post } from './server.ts';
 import { showResult } from './toast.ts';
 
@@ -24,19 +24,24 @@ export function afterEachAction(listener: () => void): void {
 }
 
 /**
- * Asks for confirmation, sends the action once, and shows the result. Resolves with whether it was accepted.
+ * Resolves with whether the user confirms the action.
  *
  * @param atMs the `scheduledAt` of the run, for `runAgain` and `stopRun`
  */
+export function ask(action: Action, schedule: ScheduleReport, atMs: number): Promise<boolean> {
+  const { verb, question, effect } = wordingOf(action, schedule, atMs);
+  return confirm(question, effect, verb);
+}
+
+/** Sends a confirmed action once, and shows the result. Resolves with whether it was accepted. */
 export async function perform(action: Action, schedule: ScheduleReport, atMs: number): Promise<boolean> {
-  const { verb, question, effect, done } = wordingOf(action, schedule, atMs);
-  if (!(await confirm(question, effect, verb))) return false;
+  const { verb, done } = wordingOf(action, schedule, atMs);
   showResult('Sending the request…', 'pending');
   const reply = await post({ ...queryOf(action, atMs), schedule: schedule.name });
   if (reply.ok) showResult(done, 'good');
   // raftbeat's own errors say whether the action may still take effect.
   else if (reply.code !== undefined || reply.kind === 'signIn' || (reply.status >= 400 && reply.status < 500))
-    showResult(`“${verb}” failed: ${reply.message}.`, 'bad');
+    showResult(`“${verb}” failed: ${inTimeZone(reply.message, schedule.timeZone)}.`, 'bad');
   else
     showResult(
       `The outcome is unknown: ${reply.message}. Check “${schedule.name}” before you try again.`,

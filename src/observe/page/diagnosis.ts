@@ -55,11 +55,14 @@ export function statusOf(schedule: ScheduleReport): Label {
   return last === null ? ['not run yet', 'neutral'] : outcomeOf(last);
 }
 
-/** Returns the status, and a cancel or a pause that it hides. The row, the filter and the counts all use these. */
+/** Returns the status, and a run, cancel or pause that it hides. The row, the filter and the counts all use these. */
 export function labelsOf(schedule: ScheduleReport): readonly Label[] {
   const status = statusOf(schedule);
   const labels = [status];
   const last = lastOutcomeOf(schedule);
+  const isRunning =
+    last !== null && outcomeOf(last) === OUTCOMES.running && schedule.unreadable === undefined;
+  if (isRunning && status !== OUTCOMES.running) labels.push(OUTCOMES.running);
   if (last !== null && sequelOf(last) === 'retry canceled') labels.push(['retry canceled', 'fair']);
   if (schedule.pausedAtMs !== undefined && status !== PAUSED) labels.push(PAUSED);
   return labels;

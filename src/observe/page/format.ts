@@ -10,6 +10,9 @@ const UNITS = [
   [1, 's'],
 ] as const;
 
+/** Begins the sentence with which a fault describes the last failed attempt. */
+const LAST_FAILURE = /\. Attempt \d/;
+
 /** Creating a formatter is far slower than using one. */
 const formatters = new Map<string | undefined, Intl.DateTimeFormat>();
 
@@ -67,11 +70,16 @@ export function moment(atMs: number, timeZone?: string): string {
 /** Rewrites the UTC times in a server's message, so that they match the times around it. */
 export function inTimeZone(message: string, timeZone: string): string {
   // The last sentence may quote the job's error, which must stay as the job wrote it.
-  const [own = ''] = message.split(/\. Attempt \d/, 1);
+  const [own = ''] = message.split(LAST_FAILURE, 1);
   const rewritten = own.replaceAll(/\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z/g, (time) =>
     moment(Date.parse(time), timeZone),
   );
   return rewritten + message.slice(own.length);
+}
+
+/** Whether a fault quotes the job's error. The instance that ran the job knows it even if it was not stored. */
+export function quotesError(message: string): boolean {
+  return message.split(LAST_FAILURE)[1]?.includes(': ') === true;
 }
 
 function createFormatter(timeZone: string | undefined): Intl.DateTimeFormat {

@@ -1,4 +1,4 @@
-import { MAX_LISTED_JOBS } from '../../wire/schedules.ts';
+import { MAX_LISTED_JOBS, type ScheduleReport } from '../../wire/schedules.ts';
 import type { InstanceFault, View } from './answers.ts';
 import { labelsOf, troubleOf } from './diagnosis.ts';
 import { badge, find, html, show } from './dom.ts';
@@ -46,7 +46,7 @@ function showVerdict({ report, schedules, unreadable, instances }: View, trouble
   find('verdict').classList.toggle('alarm', alarms.length > 0);
   show('unreadable', ...unreadable.map((text) => html('p', 'error', text)));
   const tally = new Map<string, number>();
-  for (const [status] of schedules.flatMap(labelsOf)) tally.set(status, (tally.get(status) ?? 0) + 1);
+  for (const status of schedules.map(describeLabels)) tally.set(status, (tally.get(status) ?? 0) + 1);
   const parts = [...tally].sort().map(([status, times]) => `${number(times)} ${status}`);
   const sentences = [
     schedules.length === 0
@@ -59,6 +59,12 @@ function showVerdict({ report, schedules, unreadable, instances }: View, trouble
     instances > 1 && `${instances} instances answered in the last minute.`,
   ];
   show('counts', sentences.filter(Boolean).join(' '));
+}
+
+/** Joins a schedule's labels, as in "failed (paused)", so that it is counted once. */
+function describeLabels(schedule: ScheduleReport): string {
+  const [status, ...others] = labelsOf(schedule).map(([text]) => text);
+  return others.length === 0 ? `${status}` : `${status} (${others.join(', ')})`;
 }
 
 /** An alarm about jobs stays, in the past tense, but the absence of one is no longer known. */

@@ -1,5 +1,5 @@
 import type { ScheduleReport } from '../../wire/schedules.ts';
-import { type Action, perform } from './actions.ts';
+import { type Action, ask, perform } from './actions.ts';
 import type { View } from './answers.ts';
 import { drawLegend } from './bars.ts';
 import { labelsOf, troubleOf } from './diagnosis.ts';
@@ -16,6 +16,8 @@ class Row {
   schedule: ScheduleReport;
   rank: number;
   #isOpen = false;
+  /** Whether the row's dialog is open. The focus returns to the row afterwards. */
+  #isAsking = false;
   #signature = '';
 
   constructor(schedule: ScheduleReport) {
@@ -29,7 +31,11 @@ class Row {
 
   /** Whether the user is working with the row, so that it must neither move nor disappear. */
   get isHeld(): boolean {
-    return this.#isOpen || (this.element.isConnected && isInUse(this.element));
+    return this.#isOpen || this.#isAsking || (this.element.isConnected && isInUse(this.element));
+  }
+
+  get hasFocus(): boolean {
+    return this.#isAsking || this.element.contains(document.activeElement);
   }
 
   update(schedule: ScheduleReport): void {
@@ -63,8 +69,19 @@ class Row {
     if (button === null) return;
     const { action, at } = button.dataset;
     if (action === undefined) this.#isOpen = !this.#isOpen;
-    else if (await perform(action as Action, this.schedule, Number(at))) this.#isOpen = true;
+    else await this.#act(action as Action, Number(at));
     refresh();
+  }
+
+  async #act(action: Action, atMs: number): Promise<void> {
+    const { schedule } = this;
+    this.#isAsking = true;
+    const isConfirmed = await ask(action, schedule, atMs);
+    this.#isAsking = false;
+    // The button, or the whole schedule, may have gone while the dialog was open.
+    if (this.element.isConnected) this.#keepFocus();
+    else find('filter').focus({ preventScroll: true });
+    if (isConfirmed && (await perform(action, schedule, atMs))) this.#isOpen = true;
   }
 }
 
@@ -91,9 +108,9 @@ export function showSchedules(next: View): void {
 
 function refresh(): void {
   const filter = find<HTMLInputElement>('filter').value.trim().toLowerCase();
-  const isMatch = ({ schedule, element }: Row): boolean =>
+  const isMatch = ({ schedule, hasFocus }: Row): boolean =>
     [schedule.name, ...labelsOf(schedule).map(([text]) => text)].join(' ').toLowerCase().includes(filter) ||
-    element.contains(document.activeElement);
+    hasFocus;
   const matching = [...rows.values()]
     .filter(isMatch)
     .sort((a, b) => a.rank - b.rank || compare(a.schedule.name, b.schedule.name));

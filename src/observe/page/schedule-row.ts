@@ -15,7 +15,7 @@ import type { Action } from './actions.ts';
 import { drawBars } from './bars.ts';
 import { labelsOf, lastOutcomeOf, outcomeOf, troubleOf } from './diagnosis.ts';
 import { badge, type Child, html } from './dom.ts';
-import { inTimeZone, moment, relative, short, UNKNOWN } from './format.ts';
+import { inTimeZone, moment, quotesError, relative, short, UNKNOWN } from './format.ts';
 
 const COLUMNS = ['Run for', 'Attempt', 'Started', 'Duration', 'Instance', 'Outcome', ''];
 
@@ -135,6 +135,7 @@ function drawTrouble(schedule: ScheduleReport, { controls, errors, isOutdated }:
   const isRange = lostRuns !== undefined && lostRuns.firstMs !== lostRuns.lastMs;
   // A fault that quotes the error would only repeat what follows.
   const isRepeated = runs.some(({ attempt }) => attempt?.error && fault?.message.includes(attempt.error));
+  const explainsAbsence = errors && !quotesError(fault?.message ?? '');
   const items = runs.map(({ atMs, attempt }) =>
     html(
       'div',
@@ -142,7 +143,7 @@ function drawTrouble(schedule: ScheduleReport, { controls, errors, isOutdated }:
       html(
         'div',
         '',
-        attempt !== undefined && drawError(attempt, errors),
+        attempt !== undefined && drawError(attempt, explainsAbsence),
         html(
           'p',
           'quiet',
@@ -170,10 +171,10 @@ function drawTrouble(schedule: ScheduleReport, { controls, errors, isOutdated }:
 }
 
 /** Every failure has an error, so if a report with errors lacks it, the history did not store it. */
-function drawError({ error, result, instance }: ScheduleAttempt, errors: boolean): Child {
+function drawError({ error, result, instance }: ScheduleAttempt, explainsAbsence: boolean): Child {
   if (error !== undefined) return html('code', 'error', error);
-  const note = `The error was not stored, because history is 'no-errors', the default in a registry without a secret. See the log of ${instance}.`;
-  return errors && (result === 'failed' || result === 'timedOut') && html('p', '', note);
+  const note = `The error is not in the history; see the log of ${instance}. Either space is short, or the history option omits errors, as it does by default in a registry without a secret.`;
+  return explainsAbsence && (result === 'failed' || result === 'timedOut') && html('p', '', note);
 }
 
 function summaryOf(attempt: ScheduleAttempt): string {

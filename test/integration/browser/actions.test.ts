@@ -79,7 +79,7 @@ test('a paused schedule is counted and found as paused, even if it has failed', 
   await until(page, '#counts', '1 paused');
   await page.getByRole('button', { name: /^stock/ }).click();
   await act(page, 'Pause');
-  await until(page, '#counts', '3 schedules: 1 failed, 2 paused, 1 succeeded.');
+  await until(page, '#counts', '3 schedules: 1 failed (paused), 1 paused, 1 succeeded.');
   await page.getByRole('searchbox').fill('paused');
   expect(await texts(page, '.toggle bdi')).toEqual(['report', 'stock']);
 });

@@ -217,7 +217,7 @@ test('says why a failure on a node without a secret has no error text', async ()
   const page = await visit(await listen(dashboard(node, { authorize: () => true })));
   await page.click('.toggle');
   await until(page, '.outcome', 'failed');
-  const note = `The error was not stored, because history is 'no-errors', the default in a registry without a secret. See the log of ${ip}.`;
+  const note = `The error is not in the history; see the log of ${ip}. Either space is short, or the history option omits errors, as it does by default in a registry without a secret.`;
   expect(await page.innerText('.trouble')).toContain(note);
   expect(await texts(page, '.reason')).toEqual([note]);
 
@@ -243,7 +243,7 @@ test('a schedule whose retry was canceled is counted and found as canceled', asy
   const [{ raft }] = service.followers;
   await service.finish(cancelRun(raft, 'report', new Date(wallMs(10))));
   const { page } = await open(service, raft);
-  expect(await page.innerText('#counts')).toBe('2 schedules: 1 failed, 1 retry canceled, 1 succeeded.');
+  expect(await page.innerText('#counts')).toBe('2 schedules: 1 failed (retry canceled), 1 succeeded.');
   await page.getByRole('searchbox').fill('canceled');
   expect(await texts(page, '.toggle bdi')).toEqual(['report']);
 });
