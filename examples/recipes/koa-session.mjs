@@ -7,7 +7,7 @@ import { dashboard } from 'raftbeat/dashboard';
 
 export function mountDashboard(app, raft) {
   app.use(async (ctx, next) => {
-    if (ctx.path !== '/jobs') return next();
+    if (!['/jobs', '/jobs/'].includes(ctx.path)) return next();
     // Each request gets its own handler, so that `authorize` can read that request's session.
     const handler = dashboard(raft, {
       controls: true,

@@ -5,7 +5,8 @@ import { type Dashboard, dashboard } from 'raftbeat/dashboard';
 import { Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
-import { onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { readDocument } from '../../docs/documents.ts';
 import { cleanups } from '../../support/cleanups.ts';
 import { expectWorkingDashboard, TOKEN } from '../../support/dashboard/mounted.ts';
 import { listen } from '../../support/dashboard/proxy.ts';
@@ -21,7 +22,8 @@ function inExpress(jobs: Dashboard): Promise<string> {
 function inFastify(jobs: Dashboard): Promise<string> {
   const app = fastify({ forceCloseConnections: true });
   onTestFinished(() => app.close());
-  app.all('/jobs', (request, reply) => jobs(request.raw, reply.hijack().raw));
+  const [, row = ''] = readDocument('src/docs/dashboard.md').text.split('| Fastify |');
+  new Function('app', 'handler', row.split('`')[1] ?? '')(app, jobs);
   return app.listen({ host: '127.0.0.1', port: 0 });
 }
 
@@ -38,4 +40,6 @@ test.each([
     return mount(dashboard(raft, { token: TOKEN, controls: true }));
   });
   await expectWorkingDashboard(await Promise.all(origins));
+  expect((await fetch(`${await origins[0]}/jobs/`)).status).toBe(200);
+  expect((await fetch(`${await origins[0]}/jobs-other`)).status).toBe(404);
 });

@@ -64,6 +64,7 @@ describe.each([
     expect(page.headers.get('content-type')).toContain('text/html');
     expect(page.headers.get('content-security-policy')).toContain("script-src 'sha256-");
     expect(await page.text()).toContain('<title>raftbeat</title>');
+    expect((await fetch(`${jobs}/`, { headers: staff })).status).toBe(200);
     expect((await fetch(jobs, { method: 'HEAD', headers: staff })).status).toBe(200);
 
     const poll = await fetch(`${jobs}?json`, { headers: staff });

@@ -67,6 +67,7 @@ describe.each([
     runLine('dashboard.md', `| ${name} |`, { app, handler: jobs });
     const url = `http://${await listen(serverOf(app))}/jobs`;
     expect(await (await fetch(`${url}?json`)).text()).toContain('"report"');
+    expect(await (await fetch(`${url}/?json`)).text()).toContain('"report"');
     const action = await fetch(`${url}?action=runNow&schedule=report`, {
       method: 'POST',
       headers: { 'x-raftbeat': '1' },
