@@ -76,7 +76,7 @@ test('a paused schedule is counted and found as paused, even if it has failed', 
   await service.runTo(12);
   const { page } = await open(service);
   await act(page, 'Pause');
-  await until(page, '#counts', '1 paused');
+  await until(page, '#counts', '1 failed (paused)');
   await page.getByRole('button', { name: /^stock/ }).click();
   await act(page, 'Pause');
   await until(page, '#counts', '3 schedules: 1 failed (paused), 1 paused, 1 succeeded.');

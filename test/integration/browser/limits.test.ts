@@ -218,14 +218,15 @@ test('says why a failure on a node without a secret has no error text', async ()
   await page.click('.toggle');
   await until(page, '.outcome', 'failed');
   const note = `The error is not in the history; see the log of ${ip}. Either space is short, or the history option omits errors, as it does by default in a registry without a secret.`;
-  expect(await page.innerText('.trouble')).toContain(note);
+  // This node made the attempt, so its fault has the error.
+  expect(await page.innerText('.trouble')).toContain('mail server is down');
   expect(await texts(page, '.reason')).toEqual([note]);
 
   // The status page hides errors, so it cannot tell whether they are stored.
   const statusPage = await visit(`http://${ip}/raft/ui`);
   await statusPage.click('.toggle');
   expect(await statusPage.innerText('#scheduling')).toContain('Errors are hidden');
-  expect(await statusPage.innerText('#scheduling')).not.toContain('not stored');
+  expect(await statusPage.innerText('#scheduling')).not.toContain('not in the history');
 });
 
 test('the dialog that stops a run has no button named "Cancel"', async () => {
