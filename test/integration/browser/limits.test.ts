@@ -217,15 +217,16 @@ test('says why a failure on a node without a secret has no error text', async ()
   const page = await visit(await listen(dashboard(node, { authorize: () => true })));
   await page.click('.toggle');
   await until(page, '.outcome', 'failed');
-  const note = `The error was not stored, because history is 'no-errors', the default in a registry without a secret. See the log of ${ip}.`;
-  expect(await page.innerText('.trouble')).toContain(note);
+  const note = `The error is not in the history; see the log of ${ip}. Either space is short, or the history option omits errors, as it does by default in a registry without a secret.`;
+  // This node made the attempt, so its fault has the error.
+  expect(await page.innerText('.trouble')).toContain('mail server is down');
   expect(await texts(page, '.reason')).toEqual([note]);
 
   // The status page hides errors, so it cannot tell whether they are stored.
   const statusPage = await visit(`http://${ip}/raft/ui`);
   await statusPage.click('.toggle');
   expect(await statusPage.innerText('#scheduling')).toContain('Errors are hidden');
-  expect(await statusPage.innerText('#scheduling')).not.toContain('not stored');
+  expect(await statusPage.innerText('#scheduling')).not.toContain('not in the history');
 });
 
 test('the dialog that stops a run has no button named "Cancel"', async () => {
@@ -243,7 +244,7 @@ test('a schedule whose retry was canceled is counted and found as canceled', asy
   const [{ raft }] = service.followers;
   await service.finish(cancelRun(raft, 'report', new Date(wallMs(10))));
   const { page } = await open(service, raft);
-  expect(await page.innerText('#counts')).toBe('2 schedules: 1 failed, 1 retry canceled, 1 succeeded.');
+  expect(await page.innerText('#counts')).toBe('2 schedules: 1 failed (retry canceled), 1 succeeded.');
   await page.getByRole('searchbox').fill('canceled');
   expect(await texts(page, '.toggle bdi')).toEqual(['report']);
 });
