@@ -2,6 +2,7 @@ import type { RaftErrorCode } from '../core/errors.ts';
 import type { RaftRequest } from '../core/messages.ts';
 import type { PeerState } from '../core/peer.ts';
 import type { Revision } from '../core/revision.ts';
+import type { LostRuns } from './lost-runs.ts';
 
 /** Counters by name. A missing counter is 0. */
 export type Tally<Name extends string> = Readonly<Partial<Record<Name, number>>>;
@@ -243,12 +244,12 @@ export interface ScheduleStatus {
   readonly pausedAtMs?: number;
   /** The `scheduledAt` of a manual run that has not started yet. */
   readonly requestedRunAtMs?: number;
-  /** The first and last `scheduledAt` of the failed or skipped runs that `health.jobFaults` lists. */
-  readonly lostRuns?: { readonly firstMs: number; readonly lastMs: number };
+  /** The failed or skipped runs that `health.jobFaults` lists. */
+  readonly lostRuns?: LostRuns;
   /** Set for five minutes after this process gives up on a run or skips one, even if a later run succeeds. */
   readonly hasRecentLoss?: boolean;
   /** The `lostRuns` of the last five minutes that this process has seen, until they have been run again. */
-  readonly recentlyLostRuns?: { readonly firstMs: number; readonly lastMs: number };
+  readonly recentlyLostRuns?: LostRuns;
   /** The duration of the last attempt that succeeded, failed or timed out. */
   readonly lastDurationMs?: number;
   /** The outcomes of the attempts in this process, since the schedule was registered. */

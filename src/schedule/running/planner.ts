@@ -5,6 +5,7 @@ import { Calendar } from '../calendar/calendar.ts';
 import { missedRuns } from '../calendar/missed-runs.ts';
 import type { Registration } from '../registration.ts';
 import { iso } from '../reporting/reports.ts';
+import { joinLoss } from '../state/loss.ts';
 import { withRun } from '../state/outcomes.ts';
 import { withClaim } from '../state/recent.ts';
 import {
@@ -335,7 +336,8 @@ export class Planner {
       write.report?.();
       this.#schedule.reports.skipped(loss, reason, isFault);
     };
-    return { ...write, state: isFault ? { ...write.state, loss } : write.state, report };
+    const all = joinLoss(write.state.loss, loss, this.#schedule.calendar);
+    return { ...write, state: isFault ? { ...write.state, loss: all } : write.state, report };
   }
 
   /**

@@ -80,6 +80,6 @@ describe('a leader that finds a crashed attempt under another expression', () =>
     await cluster.runTo(9);
     expect([cluster.ticks(), cluster.errorCodes]).toEqual([[], ['JOB_FAILED']]);
     expect(cluster.warned('SCHEDULE_SKIPPED')).toHaveLength(1);
-    expect(record.state.loss).toMatchObject({ cause: 'failed', lastMs: wallMs(-40) });
+    expect(record.state.loss).toMatchObject({ cause: 'mixed', firstMs: wallMs(-40), lastMs: wallMs(0) });
   });
 });
