@@ -123,7 +123,11 @@ function asJson(findings: readonly Finding[], agreement: Agreement): object {
     ...(excused.length === 0 ? {} : { ignoredGroups: excused }),
     peers: findings.map((it) =>
       it.view === null
-        ? { url: it.url, reachable: it.status?.isHost === true, problem: it.problem }
+        ? {
+            url: it.url,
+            reachable: it.status?.isHost === true || it.stoppingId !== undefined,
+            problem: it.problem,
+          }
         : { url: it.url, reachable: true, ...it.view },
     ),
   };
@@ -150,8 +154,9 @@ function roleOf({ state, rejoining, votes }: View): string {
   return votes === false ? 'OBSERVER' : state;
 }
 
-function rowOf({ url, view, status }: Finding): readonly string[] {
+function rowOf({ url, view, status, stoppingId }: Finding): readonly string[] {
   if (status?.isHost) return [status.ip, 'HOST', '-', '-', '-', '-', 'yes'];
+  if (stoppingId !== undefined) return [stoppingId, 'STOPPING', '-', '-', '-', '-', 'yes'];
   if (view === null) return [url, '-', '-', '-', '-', '-', 'no'];
   const { ip, term, leader, leaseMs, revision } = view;
   return [

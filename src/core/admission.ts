@@ -5,10 +5,11 @@ import { stepDown } from './leader.ts';
 import type { Beat, Vote } from './messages.ts';
 import { refusal, reportedRefusal } from './outgoing.ts';
 import type { PeerSnapshot } from './peer.ts';
-import { isBoundToAnother } from './promise.ts';
+import { isBoundToAnother, promiseMs } from './promise.ts';
 import { otherSender, wrongSenderError } from './reply-sender.ts';
 import type { Revision } from './revision.ts';
 import type { Core } from './state.ts';
+import { yieldsForMs, yieldTo } from './unlisted-leader.ts';
 import { isNewerMemberList, mayLead, pendingMemberEntries } from './voting-rights.ts';
 
 // This file holds the admission checks. `core.ts` applies them to each message before a role handles the
@@ -63,6 +64,16 @@ function isOwnObserver(core: Core, ip: string): boolean {
 }
 
 /**
+ * Yields to the sender of a heartbeat that is missing from a static member list. `checkBeatSender` then rejects
+ * the heartbeat. A registry keeps its lists safe by itself, and the Nacos rules allow split brain.
+ */
+export function noteUnlistedLeader(core: Core, beat: Beat): void {
+  const { ip, state } = beat.peer;
+  if (core.registry === null && !core.peers.isNacos && state === 'LEADER' && !core.peers.isListed(ip))
+    yieldTo(core, { ip, until: core.state.now + promiseMs(core.timing, beat) });
+}
+
+/**
  * Applies `checkSender` to the sender of a heartbeat. While this node has promised the current leader not to
  * elect another node, this check also rejects a sender that is not in the member list. Such a sender could be
  * the leader of another cluster that lists this node by mistake.
@@ -111,7 +122,7 @@ export function checkTransfer(core: Core, peer: PeerSnapshot): void {
   const { term } = core.self;
   const leader = core.peers.lastLeader;
   const isFromLeader = leader === null || leader.term !== term || leader.ip === peer.ip;
-  const isEligible = core.state.now >= core.state.ineligibleUntil && mayLead(core);
+  const isEligible = core.state.now >= core.state.ineligibleUntil && yieldsForMs(core) === 0 && mayLead(core);
   if (peer.term === term && !core.peers.isProtocolLeader && isFromLeader && isEligible) return;
   const message = `${core.self.ip} rejected a leadership transfer from ${peer.ip} in term ${peer.term}`;
   throw refusal(core, 'REFUSED_TRANSFER', message);

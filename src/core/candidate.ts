@@ -3,7 +3,7 @@ import { elected } from './leader.ts';
 import type { Draft, Vote, VoteReply } from './messages.ts';
 import { lastRevision, send, snapshot } from './outgoing.ts';
 import { type PeerSnapshot, reportedBy } from './peer.ts';
-import { save } from './persistence.ts';
+import { saveCandidacy } from './persistence.ts';
 import type { Core, PreVoteRound } from './state.ts';
 import { mayLeadInterim, replyCounts } from './voting-rights.ts';
 
@@ -64,7 +64,7 @@ export function campaign(core: Core, transfer: boolean): void {
   core.state.round = null;
   core.peers.state.isInterim = mayLeadInterim(core);
   core.peers.campaign();
-  save(core);
+  saveCandidacy(core);
   core.state.heartbeatDue = core.state.now + core.timing.heartbeatMs;
   core.elections.scheduleRetry(core);
   const peer = snapshot(core);

@@ -248,6 +248,7 @@ export class RaftCore {
     const local = this.self;
     return runRequest(this, now, () => {
       admission.checkCluster(this, heartbeat);
+      admission.noteUnlistedLeader(this, heartbeat);
       admission.checkBeatSender(this, remote.ip, heartbeat.data?.membersRevision);
       if (heartbeat.data !== undefined) queryLeaderForRejoin(this, remote.ip);
       checkRejoined(this, remote);

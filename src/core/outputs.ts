@@ -11,7 +11,8 @@ export interface StoredState {
   readonly voteFor: string | null;
   /**
    * The longest time for which this node has promised a leader not to elect another node, in milliseconds.
-   * After a restart, the node waits at least this long before voting.
+   * After a restart, the node waits at least this long before voting. A cluster's only voter resets it to 0
+   * when it campaigns.
    */
   readonly promisedMs: number;
   /**

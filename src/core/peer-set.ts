@@ -166,7 +166,7 @@ export class RaftPeerSet extends OutputBuffer {
     return this.isInterimLeader ? 'CANDIDATE' : this.self.state;
   }
 
-  /** Whether this node is the only voter, and so skips the start-up wait (D15). */
+  /** Whether this node is the only voter. */
   get isAlone(): boolean {
     return this.#standpoint.otherVoters.length === 0 && this.isVoter(this.self.ip);
   }

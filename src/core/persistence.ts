@@ -28,6 +28,15 @@ export function save(core: Core, promisedMs: number = core.state.saving.promised
   queueSave(core, data);
 }
 
+/**
+ * Saves the vote of a new candidate. The only voter campaigns once its promises have ended, so it forgets them,
+ * and its next start needs no wait.
+ */
+export function saveCandidacy(core: Core): void {
+  if (core.peers.isAlone) core.state.saving = { ...core.state.saving, promisedMs: 0 };
+  save(core);
+}
+
 function queueSave(core: Core, data: DataChanges | null): void {
   core.state.openSaves++;
   const state = core.state.saving;

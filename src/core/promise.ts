@@ -2,16 +2,22 @@ import { leaseLeftMs } from './leadership.ts';
 import type { Beat } from './messages.ts';
 import type { Core } from './state.ts';
 import type { Timing } from './timing.ts';
+import { yieldsForMs } from './unlisted-leader.ts';
+
 // A follower promises its leader not to elect another node for a limited time. Every change to that
 // commitment goes through this file (section 3, promise).
 
 /**
  * Begins the startup wait, during which this node does not vote. Before the restart, the node may have
  * promised a leader not to elect another node, and that leader's lease may still depend on this (D15).
+ *
+ * The only voter waits only if it has made a promise since it last campaigned alone. Counterexample: B leads A
+ * and B, and A restarts with a list of itself alone. A would elect itself during B's lease.
  */
 export function beginStartupWait(core: Core): void {
   const { now, promise, durable } = core.state;
-  if (!core.peers.isAlone) promise.until = now + Math.max(core.timing.leaderTimeoutMs, durable.promisedMs);
+  if (!core.peers.isAlone || durable.promisedMs > 0)
+    promise.until = now + Math.max(core.timing.leaderTimeoutMs, durable.promisedMs);
 }
 
 /**
@@ -46,8 +52,8 @@ export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'l
 
 /**
  * Returns how many more milliseconds this node must neither campaign nor grant a vote or pre-vote, or 0 if it
- * need not wait. This node must wait during its promise to a leader, while it holds a lease itself, and during
- * its startup wait.
+ * need not wait. This node must wait during its promise to a leader, while it holds a lease itself, during
+ * its startup wait, and while it yields to an unlisted leader.
  *
  * The leader's own id gets no exception. A replacement process can take over the store of a live leader, and
  * would otherwise be elected under that id while the old process still holds its lease.
@@ -55,13 +61,13 @@ export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'l
  * A leader with a valid lease grants no vote, even for a transfer. Otherwise it could form a quorum with a
  * flapping node and depose itself.
  *
- * @param ignoresPromise whether only this node's own lease counts, as in an election that the leader requested
- *   after giving up its lease
+ * @param ignoresPromise whether to ignore the promise and the startup wait, as in an election that the leader
+ *   requested after giving up its lease
  */
 export function promisedForMs(core: Core, ignoresPromise: boolean = false): number {
   const leaseMs = leaseLeftMs(core, core.state.now);
-  if (leaseMs <= 0 && ignoresPromise) return 0;
-  return Math.max(0, leaseMs, core.state.promise.until - core.state.now);
+  if (leaseMs <= 0 && ignoresPromise) return yieldsForMs(core);
+  return Math.max(yieldsForMs(core), leaseMs, core.state.promise.until - core.state.now);
 }
 
 /** Whether this node holds a lease, is in its startup wait, or has a promise to a leader other than `ip`. */

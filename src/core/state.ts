@@ -9,6 +9,7 @@ import type { ElectionTimeouts } from './ranking.ts';
 import type { Registry } from './registry/registry.ts';
 import type { Revision } from './revision.ts';
 import { resolveTiming, type Timing } from './timing.ts';
+import type { UnlistedLeader } from './unlisted-leader.ts';
 
 // The state that a node keeps between inputs, grouped as in Figure 2 of the Raft paper. It consists of plain
 // objects, so that the model checker can load any state and apply one input.
@@ -37,6 +38,8 @@ export interface CoreState {
   now: number;
   /** The leader that this node promised not to replace, and until when. */
   readonly promise: LeaderPromise;
+  /** The latest leader of another member list that this node has heard from, or null. */
+  unlistedLeader: UnlistedLeader | null;
   electionDue: number;
   heartbeatDue: number;
   campaignBackoffUntil: number;
@@ -97,6 +100,7 @@ export function newCoreState(
     learnerId: durable.learner,
     now: -Infinity,
     promise: { holder: null, until: -Infinity },
+    unlistedLeader: null,
     electionDue: 0,
     heartbeatDue: 0,
     campaignBackoffUntil: -Infinity,

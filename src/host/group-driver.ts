@@ -46,6 +46,7 @@ export interface RunningHost {
   readonly groupDrivers: ReadonlyMap<string, GroupDriver>;
   readonly heartbeats: {
     sync(groupDriver: GroupDriver): void;
+    syncUnlistedLeader(groupDriver: GroupDriver, now: number): void;
     isDown(ip: string): boolean;
     readonly isAnyDown: boolean;
   };
@@ -186,7 +187,9 @@ export class GroupDriver extends Mailbox implements HeapItem {
 
   protected override now(): number {
     this.#host.heartbeats.sync(this);
-    return this.#host.now();
+    const now = this.#host.now();
+    this.#host.heartbeats.syncUnlistedLeader(this, now);
+    return now;
   }
 
   protected override persist(output: DurableOutput): Promise<void> {

@@ -157,6 +157,7 @@ function viewOf(driver: DriverState, state: HostState): ClusterView {
     jobFaults: state.jobFaults,
     self: { ...member(ip), silentMs: 0, problem: null, noVote: isRejoining ? 'emptyStore' : null },
     peers: linksOf(state).map((link) => ({ ...member(link.ip), ...link, noVote: noVoteOf(link.ip, driver) })),
+    unlistedLeader: heartbeats.unlistedLeader,
     leadingMs: clock.now() - driver.leadingSince,
   };
 }

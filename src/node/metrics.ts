@@ -103,6 +103,7 @@ function viewOf(
     handover,
     storePendingMs: counts.store.pendingMs,
     interimLeader: interimLeaderOf(core),
+    unlistedLeader: core.state.unlistedLeader,
     readmits: options.readmit,
   };
 }

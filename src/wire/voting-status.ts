@@ -9,11 +9,15 @@ import type { EventLoopDelay, Health } from './metrics-reply.ts';
 const MAX_MEMBERS = 10_000;
 const MAX_TEXT = 100_000;
 
+/** A field that health carries outside its public type, so that a transport with a schema need not carry it. */
+export interface Yielding {
+  /** The leader of another member list, while it keeps this voter out of elections. */
+  readonly unlistedLeader?: string;
+}
+
 /** The health that another process reports, without its job faults. */
-export type ReportedHealth = Pick<
-  Health,
-  'ok' | 'text' | 'failuresTolerated' | 'missing' | 'nonVoting' | 'eventLoopDelay'
->;
+export type ReportedHealth = Yielding &
+  Pick<Health, 'ok' | 'text' | 'failuresTolerated' | 'missing' | 'nonVoting' | 'eventLoopDelay'>;
 
 /** What the `state` reply of a node or host says about its ability to vote. */
 export interface VotingStatus {
@@ -106,6 +110,7 @@ export function readHealth(fields: Fields): ReportedHealth {
     failuresTolerated: fields.has('failuresTolerated') ? fields.integer('failuresTolerated') : null,
     missing: fields.texts('missing', MAX_MEMBERS, MAX_TEXT),
     nonVoting: fields.texts('nonVoting', MAX_MEMBERS, MAX_TEXT),
+    ...(fields.has('unlistedLeader') && { unlistedLeader: fields.ip('unlistedLeader') }),
     eventLoopDelay: fields.has('eventLoopDelay') ? readDelay(fields.object('eventLoopDelay')) : null,
   };
 }

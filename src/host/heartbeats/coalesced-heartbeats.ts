@@ -1,6 +1,9 @@
 import { RaftError, textOf } from '../../core/errors.ts';
+import { runInput } from '../../core/input.ts';
 import { noteFailure } from '../../core/leader.ts';
 import type { Beats } from '../../core/messages.ts';
+import { promiseMs } from '../../core/promise.ts';
+import { type UnlistedLeader, yieldTo } from '../../core/unlisted-leader.ts';
 import { SeenHeartbeats } from '../../runtime/driving/seen-heartbeats.ts';
 import { checkEcho } from '../../wire/error-reply.ts';
 import { decodeBeatsReply } from '../../wire/groups.ts';
@@ -54,6 +57,8 @@ export class CoalescedHeartbeats {
   readonly followers: readonly RemoteFollower[];
   /** When this host last lost a group while no other host had replied for half an election timeout. */
   isolatedAt: number = -Infinity;
+  /** The latest host that sent a heartbeat without being a member. */
+  unlistedLeader: UnlistedLeader | null = null;
   readonly #leaders: ReadonlyMap<string, RemoteLeader>;
   readonly #host: RunningHost;
   readonly #seen = new SeenHeartbeats();
@@ -208,6 +213,7 @@ export class CoalescedHeartbeats {
    * @throws RaftError `UNKNOWN_PEER`, `DUPLICATE_PEER`, `OUT_OF_DATE`
    */
   async receive(beats: Beats): Promise<BeatsReply> {
+    if (this.#host.options.members.member(beats.ip) === null) this.#onUnlistedLeader(beats);
     const leader = this.leaderOf(beats.ip);
     // Read the clock before this heartbeat gets a sequence number. If the read detects a clock jump, the jump
     // handler treats every numbered heartbeat as having arrived before the jump, and delivers it to the
@@ -225,6 +231,24 @@ export class CoalescedHeartbeats {
       refused = await this.#deliverToUnconfirmed(leader);
     }
     return { ip: this.#host.options.ip, process: this.#process, sentAt: beats.sentAt, version, refused };
+  }
+
+  /**
+   * Makes every group yield. The heartbeat does not say which groups its sender leads, because it carries only
+   * the changes since the last reply. The groups that this host does not lead can wait for their next input.
+   */
+  #onUnlistedLeader(beats: Beats): void {
+    const { timing } = this.#host.options;
+    const now = this.#host.now();
+    this.#seen.check(beats, now, timing.heartbeatMs);
+    this.unlistedLeader = { ip: beats.ip, until: now + promiseMs(timing, beats) };
+    for (const groupDriver of [...this.led]) groupDriver.deliver(nothing);
+  }
+
+  /** Tells a group's core of an unlisted leader. Unlike `sync`, this can queue outputs. */
+  syncUnlistedLeader({ core }: GroupDriver, now: number): void {
+    const leader = this.unlistedLeader;
+    if (leader !== null && now < leader.until) runInput(core, now, () => yieldTo(core, leader));
   }
 
   leaderOf(ip: string): RemoteLeader {

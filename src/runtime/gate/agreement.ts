@@ -4,6 +4,7 @@ import { compareRevisions, NO_REVISION } from '../../core/revision.ts';
 import { readView, type View } from '../../wire/state-view.ts';
 import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../../wire/voting-status.ts';
 import { isSilence } from '../health/member-status.ts';
+import { unlistedLeaderText } from '../health/unknown-peer.ts';
 import type { ExcusedGroup } from './excused-groups.ts';
 
 /** One member's reply, or the reason why there is none. A host has a `status` but no `view`. */
@@ -11,19 +12,24 @@ export type Finding = {
   readonly url: string;
   readonly status?: VotingStatus;
   readonly isSilent?: boolean;
+  /** The id of a node that has replied that it is shutting down. */
+  readonly stoppingId?: string;
 } & ({ readonly view: View } | { readonly view: null; readonly problem: string });
 
 /** Decodes the outcome of a `state` request. Never rejects. */
 export async function findingOf(url: string, request: Promise<unknown>): Promise<Finding> {
   let known: Pick<Finding, 'url' | 'status'> = { url };
+  let reply: unknown;
   try {
-    const reply = await request;
+    reply = await request;
     const status = decodeVotingStatus(reply);
     if (status.isHost) known = { ...known, status };
     return { ...known, status, view: readView(reply) };
   } catch (error) {
     if (!(error instanceof RaftError)) return { ...known, view: null, problem: textOf(error) };
-    return { ...known, view: null, problem: error.message, isSilent: isSilence(error.code) };
+    const { ip } = Object(reply);
+    const stopping = error.code === 'NOT_RUNNING' && typeof ip === 'string' && { stoppingId: ip };
+    return { ...known, ...stopping, view: null, problem: error.message, isSilent: isSilence(error.code) };
   }
 }
 
@@ -69,8 +75,16 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
     ...(named.size > 1 ? [`nodes disagree on the leader: ${[...named.values()].join(', ')}`] : []),
     ...views.filter((view) => view.leader === null).map((view) => noLeaderProblem(view, leading)),
     ...views.filter(isDepartingLeader).map(departureProblem),
+    ...unlistedLeaderProblems(views),
   ];
   return { leader, problems, health: (leading ?? newestFirst[0])?.health ?? null };
+}
+
+/** Names each leader that keeps a voter out of elections. Only that voter knows of it. */
+export function unlistedLeaderProblems(replies: readonly (View | VotingStatus)[]): readonly string[] {
+  return replies.flatMap(({ ip, health }) =>
+    health?.unlistedLeader === undefined ? [] : unlistedLeaderText(ip, health.unlistedLeader),
+  );
 }
 
 /** Whether the node is a leader that has appended its own removal. */

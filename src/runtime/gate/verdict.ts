@@ -1,7 +1,13 @@
 // The deploy gate's verdict, for both `checkVoters` and `raftbeat state --voters`.
 import { nodeIdKey } from '../../core/node-id.ts';
 import type { View } from '../../wire/state-view.ts';
-import { type Agreement, agreementOf, type Finding, isDepartingLeader } from './agreement.ts';
+import {
+  type Agreement,
+  agreementOf,
+  type Finding,
+  isDepartingLeader,
+  unlistedLeaderProblems,
+} from './agreement.ts';
 import { sendProblems, voterExcuses, voterProblems, votersOf } from './voters.ts';
 
 /** How the gate reaches and judges the members. */
@@ -30,10 +36,12 @@ function agreementOfVoters(findings: readonly Finding[], { isStrict, adviceIfSil
   const isRelevant = (view: View): boolean => voters.has(nodeIdKey(view.ip)) || isDepartingLeader(view);
   const nodes = agreementOf(findings.filter(({ view }) => view !== null && isRelevant(view)));
   const excuses = voterExcuses(statuses);
+  const stoppingIds = findings.flatMap(({ stoppingId }) => stoppingId ?? []);
   const failedCalls = sendProblems(statuses);
   const problems = [
     ...nodes.problems,
-    ...voterProblems(statuses, excuses, adviceIfSilent),
+    ...unlistedLeaderProblems(statuses.filter(({ isHost }) => isHost)),
+    ...voterProblems(statuses, excuses, adviceIfSilent, stoppingIds),
     ...(isStrict ? failedCalls : []),
   ];
   const unreachable = agreementOf(findings.filter(({ status }) => status === undefined)).problems;

@@ -28,18 +28,25 @@ export function voterProblems(
   statuses: readonly VotingStatus[],
   { waiting, nonVoting }: Excuses = voterExcuses(statuses),
   adviceIfSilent = '',
+  stoppingIds: readonly string[] = [],
 ): readonly string[] {
-  if (statuses.length === 0) return ['no member responded'];
+  if (statuses.length === 0)
+    return stoppingIds.length === 0 ? ['no member responded'] : stoppingIds.map(stoppingProblem);
   const voters = votersOf(statuses);
   if (voters.length === 0) return statuses.map(({ ip }) => `${ip} does not know any voters yet`);
   return voters.flatMap((id) => {
     const status = statuses.find(({ ip }) => isSameNodeId(ip, id));
+    if (stoppingIds.some((ip) => isSameNodeId(ip, id))) return stoppingProblem(id);
     if (status === undefined) return `${id} did not respond${adviceIfSilent}`;
     const problem =
       ownProblem(waiting.has(status) ? { ...status, rejoining: false, leaderless: 0 } : status) ??
-      reportedProblem(id, statuses, nonVoting.has(status));
+      reportedProblem(id, statuses, nonVoting.has(status) || status.health?.unlistedLeader !== undefined);
     return problem === null ? [] : `${id} ${problem}`;
   });
+}
+
+function stoppingProblem(id: string): string {
+  return `${id} does not count as a voter until it has restarted`;
 }
 
 /** Describes each call that a follower cannot make, unless the gate has had no reply from that peer either. */

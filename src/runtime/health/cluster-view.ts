@@ -1,7 +1,8 @@
 import type { AwaitedVoter } from '../../core/joining/founding.ts';
+import type { UnlistedLeader } from '../../core/unlisted-leader.ts';
 import type { JobFault } from '../../wire/metrics-reply.ts';
 import type { LinkDoubt } from './bus-link.ts';
-import type { MemberStatus } from './member-status.ts';
+import { cannotVote, type MemberStatus } from './member-status.ts';
 import type { PendingHandover } from './waits.ts';
 import { SLOW_STORE_CAUSES } from './warnings.ts';
 
@@ -40,6 +41,8 @@ export interface ClusterView {
   readonly departingLeader?: string | undefined;
   /** The id of a voter with priority 0 that is passing its data on. It may be this node. */
   readonly interimLeader?: string | undefined;
+  /** The latest leader of another member list that this process has heard from. */
+  readonly unlistedLeader?: UnlistedLeader | null;
   /** With a registry, whether a voter that lost its store is readmitted automatically. */
   readonly readmits?: boolean;
   /** Set if this node's own link to a bus, or its secret, may be why peers are silent. */
@@ -75,8 +78,8 @@ export function countVotes({ self, peers }: ClusterView, missing: readonly Membe
   const responsive = voters.filter((voter) => !missing.includes(voter));
   return {
     voters,
-    available: responsive.filter(({ noVote }) => noVote === null),
-    nonVoting: responsive.filter(({ noVote }) => noVote !== null),
+    available: responsive.filter((voter) => !cannotVote(voter)),
+    nonVoting: responsive.filter(cannotVote),
     quorum: Math.floor(voters.length / 2) + 1,
   };
 }

@@ -30,6 +30,7 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
       advice: ['Until the save ends, this node cannot vote or learn who the leader is'],
     };
   if (supersededBy !== undefined) return { cause: supersededText(self.ip, supersededBy), advice: [] };
+  if (self.unlistedLeader !== undefined) return { cause: 'The member lists differ', advice: [] };
   if (view.linkDoubt?.isCutOff) return { cause: 'The other nodes may still have a leader', advice: [] };
   if (view.departingLeader === self.ip)
     return {
@@ -158,6 +159,8 @@ function diagnoseNoQuorum(cause: string, view: ClusterView, votes: Votes): Diagn
   if (view.self.eventLoopDelay && voters.some(({ problem }) => problem?.code === 'TIMEOUT'))
     return { cause, advice: [] };
   const start = adviseStart(voters);
+  // Recovery would add another leader to the one that a voter already hears.
+  if (voters.some(({ unlistedLeader }) => unlistedLeader !== undefined)) return { cause, advice: start };
   // Suggest `bootstrap` only if the cluster may be new. If the cluster already exists, `bootstrap` could
   // create a second cluster.
   const mayBeNew =

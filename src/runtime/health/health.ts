@@ -1,7 +1,16 @@
 import type { Health, JobFault } from '../../wire/metrics-reply.ts';
+import type { Yielding } from '../../wire/voting-status.ts';
 import { countVotes, describeHungStore, type HealthInput } from './cluster-view.ts';
 import { diagnose } from './diagnosis.ts';
-import { describeMissing, describeNoVote, idsOf, isUnreachable, type MemberStatus } from './member-status.ts';
+import {
+  cannotVote,
+  describeMissing,
+  describeNoVote,
+  idsOf,
+  isUnreachable,
+  type MemberStatus,
+} from './member-status.ts';
+import { unlistedLeaderText } from './unknown-peer.ts';
 import { staleObserverText } from './warnings.ts';
 
 interface Assessment {
@@ -39,7 +48,7 @@ export function redactFault(fault: JobFault): JobFault {
  * Builds the health report. It counts the available voters, and explains why the other voters are
  * unavailable.
  */
-export function healthOf(input: HealthInput): Health {
+export function healthOf(input: HealthInput): Health & Yielding {
   const { role, headline, self, peers, jobFaults } = input;
   const assess = { leader: assessAsLeader, follower: assessAsFollower, leaderless: assessWithoutLeader }[
     role
@@ -63,6 +72,7 @@ export function healthOf(input: HealthInput): Health {
     failuresTolerated,
     missing: idsOf(missing),
     nonVoting: idsOf(nonVoting),
+    ...(self.unlistedLeader !== undefined && { unlistedLeader: self.unlistedLeader }),
     eventLoopDelay: self.eventLoopDelay ?? null,
     jobFaults,
   };
@@ -120,7 +130,7 @@ function isMissingForLeader(peer: MemberStatus, { leaderTimeoutMs, leadingMs }: 
 
 /** Followers do not talk to each other, so a follower can report only on its own health. */
 function assessAsFollower({ self, departingLeader }: HealthInput): Assessment {
-  const nonVoting = !self.observer && self.noVote !== null ? [self] : [];
+  const nonVoting = !self.observer && cannotVote(self) ? [self] : [];
   // No other membership change is possible while the leader's removal is pending.
   const advice = departingLeader === undefined ? adviseReadmission(nonVoting) : [];
   const sentences = [...describeNonVoting(nonVoting), ...advice];
@@ -148,7 +158,10 @@ function adviseReadmission(nonVoting: readonly MemberStatus[]): readonly string[
 }
 
 function describeNonVoting(members: readonly MemberStatus[]): readonly string[] {
-  return members.flatMap(({ ip, noVote }) => (noVote === null ? [] : describeNoVote(ip, noVote)));
+  return members.flatMap(({ ip, noVote, unlistedLeader }) => [
+    ...(noVote === null ? [] : [describeNoVote(ip, noVote)]),
+    ...(unlistedLeader === undefined ? [] : [unlistedLeaderText(ip, unlistedLeader)]),
+  ]);
 }
 
 /**

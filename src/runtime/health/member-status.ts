@@ -16,6 +16,8 @@ export interface MemberStatus extends Required<Member> {
   readonly revision?: Revision | null;
   /** The leader that the member follows, if known. */
   readonly leader?: string | null;
+  /** The leader of another member list to which the member yields, if known. */
+  readonly unlistedLeader?: string | undefined;
   /** The member's event loop delay, if known. */
   readonly eventLoopDelay?: EventLoopDelay | null;
   /** Set only for this process, if its own latest member list omits it. */
@@ -52,6 +54,11 @@ const NO_VOTE: Readonly<Record<NoVoteReason, string>> = {
   removed: 'has been removed from the cluster, according to its own member list',
   groupNotOpen: 'cannot vote in groups that it has not opened',
 };
+
+/** Whether the member responds, but cannot vote. */
+export function cannotVote({ noVote, unlistedLeader }: MemberStatus): boolean {
+  return noVote !== null || unlistedLeader !== undefined;
+}
 
 export function describeNoVote(ip: string, reason: NoVoteReason): string {
   return `${ip} ${NO_VOTE[reason]}`;

@@ -87,8 +87,8 @@ export class HealthMonitor {
     this.#link = link;
     link?.setElectionTimeout(timing.leaderTimeoutMs);
     this.#startedAt = clock.now();
-    this.#startupWaitEnd =
-      clock.now() + (this.#usesLeases ? Math.max(timing.leaderTimeoutMs, promisedMs) : 0);
+    const waits = this.#usesLeases || (this.#owner.kind !== 'nacos' && promisedMs > 0);
+    this.#startupWaitEnd = clock.now() + (waits ? Math.max(timing.leaderTimeoutMs, promisedMs) : 0);
     // Monitor the event loop only on the real clock. With a fake clock, a test that skips ahead would look
     // like a blocked event loop.
     if (clock === systemClock)
@@ -112,6 +112,8 @@ export class HealthMonitor {
    */
   get startupWaitMs(): number {
     const { clock, timing } = this.#options;
+    // The only host may have stored a promise in a group that it no longer opens.
+    if (this.#isRunning && !this.#usesLeases && this.leaderlessGroups.length === 0) return 0;
     const leftMs =
       this.#startupWaitEnd === null ? timing.leaderTimeoutMs : this.#startupWaitEnd - clock.now();
     return Math.max(0, Math.ceil(leftMs));
@@ -146,11 +148,15 @@ export class HealthMonitor {
   checkSender(request: RaftRequest, raw: unknown): void {
     const sender = senderOf(request);
     const members = this.#owner.members();
-    const { hasRegistry, listsOnlyItself } = this.#owner;
+    const { kind, hasRegistry, listsOnlyItself } = this.#owner;
+    const self = findMember(members, this.#options.ip);
     // Do not warn if this node was removed from the cluster, because a removed node rejects every sender.
-    if (sender === undefined || findMember(members, this.#options.ip) === undefined) return;
+    if (sender === undefined || self === undefined) return;
     const entry = findMember(members, sender);
-    if (entry === undefined)
+    const yields = isHeartbeat(request) && !hasRegistry && kind !== 'nacos' && !self.observer;
+    if (entry === undefined && yields)
+      this.#unknownPeers.onUnlistedLeader(self.ip, sender, raw, idsOf(members));
+    else if (entry === undefined)
       this.#unknownPeers.onRejected(sender, raw, idsOf(members), hasRegistry && listsOnlyItself);
     else if (hasRegistry && entry.observer && request.type === 'beat')
       this.#unknownPeers.onForeignLeader(sender);
@@ -166,9 +172,15 @@ export class HealthMonitor {
     const peers = view.peers.map((peer) => this.#refine(peer, view.self));
     const silent = peers.filter(isUnreachable);
     const linkDoubt = this.#link?.doubt(idsOf(silent)) ?? undefined;
+    const { self, unlistedLeader } = view;
+    const yields = !self.observer && clock.now() < (unlistedLeader?.until ?? -Infinity);
     return healthOf({
       ...view,
-      self: { ...view.self, eventLoopDelay: this.#usesLeases ? (this.#eventLoop?.delay ?? null) : null },
+      self: {
+        ...self,
+        unlistedLeader: yields ? unlistedLeader?.ip : undefined,
+        eventLoopDelay: this.#usesLeases ? (this.#eventLoop?.delay ?? null) : null,
+      },
       peers: linkDoubt === undefined ? peers : peers.map((peer) => withDoubt(peer, linkDoubt)),
       linkDoubt,
       isLossUnconfirmed: silent.some(({ ip, observer }) => !observer && this.#link?.mayBeRunning(ip)),
@@ -210,6 +222,10 @@ export class HealthMonitor {
 function withDoubt(peer: MemberStatus, doubt: LinkDoubt): MemberStatus {
   if (peer.problem === null || !isUnreachable(peer)) return peer;
   return { ...peer, problem: { ...peer.problem, message: doubt.describeSilence(peer.ip) } };
+}
+
+function isHeartbeat(request: RaftRequest): boolean {
+  return request.type === 'beats' || (request.type === 'beat' && request.peer.state === 'LEADER');
 }
 
 function senderOf(request: RaftRequest): string | undefined {

@@ -33,6 +33,7 @@ export function withPollResult(
     noVote: hasLostList ? 'lostData' : noVoteReason(status),
     revision: mismatch !== null && isSoleVoter(status) ? null : status.revision,
     leader: status.leader,
+    unlistedLeader: status.health?.unlistedLeader,
     eventLoopDelay: status.health?.eventLoopDelay ?? null,
   };
 }

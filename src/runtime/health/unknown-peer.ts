@@ -16,6 +16,14 @@ const WARN_AT_REJECTION = 3;
 
 const IF_WIPED = `If this node belonged to that cluster and has lost its store, ${REJOIN_STEPS}`;
 
+/** Explains why the voter `ip` stays out of elections, and how to end that. */
+export function unlistedLeaderText(ip: string, leader: string): string {
+  return (
+    `${ip} neither leads nor votes while it gets heartbeats from ${leader}, a leader that is not in its member list. ` +
+    `Give all members the same list, or, if ${leader} belongs to another cluster, remove ${ip} from that cluster's list`
+  );
+}
+
 /**
  * Emits one warning for each sender that is not a member. The warning shows the sender's member list and this
  * node's member list.
@@ -23,6 +31,8 @@ const IF_WIPED = `If this node belonged to that cluster and has lost its store, 
 export class UnknownPeerDetector {
   readonly #warn: (message: string) => void;
   readonly #rejections = new Map<string, number>();
+  /** Counted separately, because a sender may have been reported before it became a leader. */
+  readonly #heartbeats = new Map<string, number>();
 
   constructor(warn: (message: string) => void) {
     this.#warn = warn;
@@ -42,6 +52,14 @@ export class UnknownPeerDetector {
     );
   }
 
+  /** Reports a heartbeat that makes the voter `ip` yield to its sender. */
+  onUnlistedLeader(ip: string, sender: string, request: unknown, members: readonly string[]): void {
+    if (this.#isDue(sender, this.#heartbeats))
+      this.#warn(
+        `${unlistedLeaderText(ip, sender)}. ${sender} ${describeMembers(request)}; this node lists ${members.join(', ')}`,
+      );
+  }
+
   /** Reports a heartbeat that was rejected because its sender is an observer in this node's member list. */
   onForeignLeader(sender: string): void {
     if (this.#isDue(sender))
@@ -50,10 +68,10 @@ export class UnknownPeerDetector {
       );
   }
 
-  #isDue(sender: string): boolean {
-    const count = (this.#rejections.get(sender) ?? 0) + 1;
-    if (count === 1 && this.#rejections.size >= MAX_REPORTED) return false;
-    this.#rejections.set(sender, count);
+  #isDue(sender: string, counts: Map<string, number> = this.#rejections): boolean {
+    const count = (counts.get(sender) ?? 0) + 1;
+    if (count === 1 && counts.size >= MAX_REPORTED) return false;
+    counts.set(sender, count);
     return count === WARN_AT_REJECTION;
   }
 }

@@ -154,6 +154,33 @@ test('`raftbeat members --list` needs no leader, registry or secret', async () =
   expect(await raftbeat(['members', a, '--list', '--remove', b])).toMatchObject({ code: 2 });
 });
 
+test('`raftbeat state` names the leader of another cluster that lists a node', async () => {
+  const [ip = '', other = ''] = await freeAddresses(2);
+  await (await start({ ip, members: [ip] })).waitForLeader();
+  await start({ ip: other, members: [other, { ip, observer: true }] });
+  await eventually(() => exitCode(ip)).toBe(1);
+  for (const flags of [[], ['--voters']])
+    expect((await raftbeat(['state', ...flags, ip])).stderr).toMatch(
+      new RegExp(`heartbeats from ${other}.* remove ${ip} from that cluster's list`),
+    );
+});
+
+test('`raftbeat state --voters` does not call a node silent that says why it is stopping', async () => {
+  const [a = '', b = ''] = await freeAddresses(2);
+  await start({ ip: a, members: [a, b] });
+  const waiting = new HttpTransport();
+  cleanups.push(() => waiting.stop());
+  await waiting.start(b, async () => ({ code: 'NOT_RUNNING', message: 'this node is shutting down', ip: b }));
+  for (const url of [a, b]) {
+    const { code, stdout, stderr } = await raftbeat(['state', '--voters', url]);
+    expect(code).toBe(1);
+    expect(stdout).toMatch(new RegExp(`${b} +STOPPING .* yes`));
+    expect(stderr).toContain(`${b}: this node is shutting down`);
+    expect(stderr).toContain(`${b} does not count as a voter until it has restarted`);
+    expect(stderr).not.toContain('respond');
+  }
+});
+
 const voters = (...ids: string[]) => ids.map((ip) => ({ ip, priority: 1, observer: false }));
 const NODE = { ip: 'a', rejoining: false, votes: true, members: voters('a', 'b') };
 const groupReport = { uptimeMs: 0, leaderTimeoutMs: 1_000, leaderless: [], isBehind: false, unopened: [] };

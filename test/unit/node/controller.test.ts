@@ -392,10 +392,11 @@ describe('when a node receives arbitrary input', () => {
         const cluster = new NodeCluster();
         const { leader } = await cluster.elect();
         for (const request of requests) {
+          const wasLeader = leader.node.isLeader();
           const reply = (await leader.transport.receive?.(request, 'test')) as RaftReply;
           expectValid(request, reply);
           const isBad = isErrorReply(reply) && reply.code === 'BAD_REQUEST';
-          if (isBad && leader.node.term === 1) expect(leader.node.isLeader()).toBe(true);
+          if (isBad) expect(leader.node.isLeader()).toBe(wasLeader);
         }
         await settle();
         expect(leader.transport.isServing).toBe(true);

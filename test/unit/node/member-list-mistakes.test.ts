@@ -131,5 +131,7 @@ test('a single node without a registry does not attribute an unknown peer to a l
   await cluster.start([A], { members: [A] });
   await cluster.start([B], { members: [B, { ip: A, observer: true }] });
   await cluster.world.advance(3 * L);
-  expect(cluster.messages(A, 'STRANGER')).toEqual([expect.stringMatching(/give all members the same list$/)]);
+  expect(cluster.messages(A, 'STRANGER')).toEqual([
+    expect.stringMatching(/Give all members the same list.* this node lists a:1$/),
+  ]);
 });
