@@ -45,7 +45,9 @@ export class ProcessFactory {
     } = options;
     const { ip, leaderTimeoutMs, random } = machine;
     const runtime = new SimRuntime(scheduler, random, machine.rates, () => this.#checker.afterTask(process));
-    const members = machines.filter(({ isJoiner }) => !isJoiner).map(({ member }) => member);
+    const members = machines
+      .filter((other) => machine.listed?.includes(other.ip) ?? !other.isJoiner)
+      .map(({ member }) => member);
     const shared = {
       ip,
       members: machine.hasEmptyMemberList ? [] : members,
@@ -77,6 +79,7 @@ export class ProcessFactory {
     const runner = (node ?? groupHost) as SimRunner;
     const process: Process = {
       ...{ ip, name, members, runtime, disk, runner, node, groupHost, dataChecker, isSecondCluster },
+      voters: new Set(members.flatMap((member) => (member.observer ? [] : member.ip))),
       groupMembers: new Map(),
       isStopping: false,
       hasStoreFailed: false,

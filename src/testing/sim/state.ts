@@ -20,6 +20,8 @@ export interface Process {
   readonly name: string;
   /** The `members` option that the process was started with. */
   readonly members: readonly Required<Member>[];
+  /** The ids of the voters in `members`. */
+  readonly voters: ReadonlySet<string>;
   readonly runtime: SimRuntime;
   readonly disk: SimDisk;
   /** Whichever of `node` and `groupHost` is not null. */
@@ -134,6 +136,8 @@ export interface Machine extends Omit<MachineOptions, 'stored'> {
    * after a wipe.
    */
   hasEmptyMemberList: boolean;
+  /** The ids in the `members` option of the node's next start. If null, it lists every machine but the joiners. */
+  listed: readonly string[] | null;
   /** True from the moment the disk is wiped until the node becomes a voter again. */
   isWiped: boolean;
   /**
@@ -210,6 +214,7 @@ export class SimState {
         random,
         process: null,
         hasEmptyMemberList: machine.isJoiner,
+        listed: null,
         isWiped: false,
         blockedBy: null,
         left: new Set(),
@@ -232,8 +237,8 @@ export class SimState {
   }
 
   /** Returns the voters in the process's view of the membership. */
-  votersOf({ dataChecker }: Process): ReadonlySet<string> {
-    return dataChecker?.held.members?.voters ?? this.firstVoters;
+  votersOf({ dataChecker, voters }: Process): ReadonlySet<string> {
+    return dataChecker?.held.members?.voters ?? voters;
   }
 
   /**

@@ -4,6 +4,14 @@ import type { Local } from './local.ts';
 export interface Bounds {
   readonly voters: number;
   readonly observers: number;
+  /**
+   * The member lists of a rolling deploy, each as its voters' names, such as `['abc', 'abcd']`. A node starts with
+   * the first list that names it, and may restart with the next one at any moment. A node that the next list omits
+   * keeps running. If there are no lists, all nodes are members.
+   */
+  readonly lists: readonly string[];
+  /** Whether the nodes that the first of `lists` omits start with empty stores. */
+  readonly emptyNewcomers: boolean;
   /** The election timeout, in time units. */
   readonly timeout: number;
   /** The number of time units that are added to the first voter's election timeout. */
@@ -62,6 +70,8 @@ export type Waypoint = (peers: readonly Local[]) => boolean;
 export const SMALL: Bounds = {
   voters: 3,
   observers: 0,
+  lists: [],
+  emptyNewcomers: true,
   timeout: 2,
   longer: 0,
   terms: 2,

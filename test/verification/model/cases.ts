@@ -66,6 +66,12 @@ const ELECTION_CASES: readonly Case[] = [
   electionCase('five-crash-transfer', { voters: 5, crashes: 1, transfers: 1, states: 10_000_000 }),
 ];
 
+/** Rolling deploys that add or remove the fourth voter. `lists.test.ts` exhausts those of smaller clusters. */
+const LIST_CASES: readonly Case[] = [
+  electionCase('lists-add-fourth', { voters: 4, lists: ['abc', 'abcd'], timeout: 1, states: 8_000_000 }),
+  electionCase('lists-remove-fourth', { voters: 4, lists: ['abcd', 'abc'], timeout: 1, states: 8_000_000 }),
+];
+
 /** These three-node cases are exhaustive unless they set a state limit. */
 const REGISTRY_CASES: readonly Case[] = [
   registryCase('registry-two-terms', {}),
@@ -168,6 +174,7 @@ const JOINING_CASES: readonly Case[] = [
 
 export const CASES: readonly Case[] = [
   ...ELECTION_CASES,
+  ...LIST_CASES,
   ...REGISTRY_CASES,
   ...MEMBERSHIP_CASES,
   ...JOINING_CASES,

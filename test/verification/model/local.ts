@@ -2,6 +2,7 @@ import { RaftCore } from '../../../src/core/core.ts';
 import type { Rejoin, RejoinState } from '../../../src/core/joining/rejoin.ts';
 import type { LeaseState } from '../../../src/core/lease.ts';
 import { Lease } from '../../../src/core/lease.ts';
+import type { Member } from '../../../src/core/membership.ts';
 import type { Beat, PeerReply, Vote } from '../../../src/core/messages.ts';
 import type { StoredState } from '../../../src/core/outputs.ts';
 import { type PeerSnapshot, type PeerState, RaftPeer } from '../../../src/core/peer.ts';
@@ -28,7 +29,7 @@ export const NONE = -1;
  * The abstract state of one node: its core, and the output that waits for a save. Nodes are indexes, node
  * sets are bit masks, and times are relative to the node's own clock.
  *
- * This state cannot represent a registry, membership changes or learners, and `Cores.local` rejects a core
+ * This state cannot represent a registry or learners, and `Cores.local` rejects a core
  * that has any of them. The registry model uses `RegistryNode` instead.
  *
  * The election deadline, the heartbeat deadline and the backoff after resigning are omitted. These timers can
@@ -37,6 +38,8 @@ export const NONE = -1;
  */
 export interface Local {
   owner: number;
+  /** The index of this node's member list in `Bounds.lists`. */
+  list: number;
   state: number;
   term: number;
   voteFor: number;
@@ -45,6 +48,8 @@ export interface Local {
   votes: number;
   holder: number;
   promise: number;
+  /** How much longer this node yields to an unlisted leader. */
+  yields: number;
   /** The nodes that granted this node's latest pre-vote request, as a bit mask. */
   round: number;
   /** 1 if this leader has gained a lease, even if the lease has since expired. */
@@ -90,6 +95,9 @@ export interface Local {
   leads: number;
 }
 
+/** Which node a core is, and which member list it has. */
+type Place = Pick<Local, 'owner' | 'list'>;
+
 /** Every core field must be modeled in `Local` or listed here as deliberately omitted. */
 export const FIELDS: {
   readonly core: readonly (keyof CoreState)[];
@@ -104,6 +112,7 @@ export const FIELDS: {
       'learnerId',
       'now',
       'promise',
+      'unlistedLeader',
       'round',
       'roundNumber',
       'rejoin',
@@ -135,8 +144,8 @@ export const FIELDS: {
     'failing',
     'jobFaults',
   ],
-  // The model omits `existingClusterReply`, which is set only with a registry, and `unlistedBy`, which stays
-  // empty because all nodes have the same member list.
+  // The model omits `existingClusterReply`, which is set only with a registry, and `unlistedBy`, which matters
+  // only with `bootstrap`.
   rejoin: ['answers', 'startedAt', 'askDue', 'seenTerm', 'existingClusterReply', 'unlistedBy'],
 };
 
@@ -156,14 +165,17 @@ export class Cores {
   readonly oldAge: number;
   readonly #bounds: Bounds;
   readonly #timings: readonly Timing[];
-  readonly #members;
+  /** The members of each list. */
+  readonly #lists: readonly (readonly Member[])[];
 
   constructor(bounds: Bounds) {
     const { voters, observers, timeout, longer, slowClocks } = bounds;
     this.#bounds = bounds;
     this.count = voters + observers;
     this.names = Array.from({ length: this.count }, (_, at) => String.fromCharCode(97 + at));
-    this.#members = this.names.map((ip, at) => ({ ip, observer: at >= voters }));
+    const members = this.names.map((ip, at) => ({ ip, observer: at >= voters }));
+    const lists = bounds.lists.length === 0 ? [this.names.join('')] : bounds.lists;
+    this.#lists = lists.map((list) => members.filter(({ ip }) => list.includes(ip)));
     // The epsilon makes the lease expire on a unit boundary instead of just after it.
     const clockDrift = slowClocks === 0 ? 0 : 1 / (2 * timeout - 1) + 1e-4;
     const least = { heartbeatMs: 1, requestTimeoutMs: 1, staggerMs: 0, randomMs: 0 };
@@ -174,18 +186,30 @@ export class Cores {
     this.oldAge = Math.ceil(Math.max(...this.#timings.map(leaseMs)) / UNIT);
   }
 
+  /** Whether the member list with the index `list` exists, and names the node `at`. */
+  isListed(at: number, list: number): boolean {
+    return this.#lists[list]?.some(({ ip }) => ip === this.names[at]) === true;
+  }
+
+  /** Returns a node after its first start. */
+  first(owner: number): Local {
+    const { timeout, emptyNewcomers } = this.#bounds;
+    const list = this.#lists.findIndex((_, at) => this.isListed(owner, at));
+    return this.started({ owner, list }, 0, NONE, timeout, list > 0 && emptyNewcomers);
+  }
+
   /** Returns a freshly started node with the given store contents. */
-  started(owner: number, term: number, voteFor: number, promise: number, isEmpty = false): Local {
-    const core = this.#newCore(owner, isEmpty ? null : this.#stored(term, voteFor, promise));
+  started(place: Place, term: number, voteFor: number, promise: number, isEmpty = false): Local {
+    const core = this.#newCore(place, isEmpty ? null : this.#stored(term, voteFor, promise));
     core.tick(NOW);
-    return this.local(core, owner);
+    return this.local(core, place);
   }
 
   /** Builds a real core from `local` at `NOW`, with its election and heartbeat timers due. */
   core(local: Local): RaftCore {
     const { owner, savedTerm, savedVote, savedPromise, round, held, pendingTerm } = local;
     const isEmpty = local.rejoin !== NONE;
-    const core = this.#newCore(owner, isEmpty ? null : this.#stored(savedTerm, savedVote, savedPromise));
+    const core = this.#newCore(local, isEmpty ? null : this.#stored(savedTerm, savedVote, savedPromise));
     const { peers, state } = core;
     const { self } = peers;
     peers.fixMembers();
@@ -195,6 +219,8 @@ export class Cores {
     state.now = state.electionDue = state.heartbeatDue = NOW;
     state.promise.holder = this.#ip(local.holder);
     state.promise.until = NOW + local.promise * UNIT;
+    // The leader's id appears only in health.
+    if (local.yields > 0) state.unlistedLeader = { ip: '', until: NOW + local.yields * UNIT };
     state.roundNumber = ROUND;
     if (round !== NONE) state.round = { number: ROUND, grants: this.#ips(round) };
     if (pendingTerm !== NONE) state.saving = this.#stored(pendingTerm, local.pendingVote, savedPromise);
@@ -218,7 +244,7 @@ export class Cores {
   }
 
   /** Returns the abstract state of `core` at `now`. */
-  local(core: RaftCore, owner: number, now: number = NOW): Local {
+  local(core: RaftCore, { owner, list }: Place, now: number = NOW): Local {
     const { peers, state: known } = core;
     if (core.datums !== null || known.learnerId !== undefined)
       throw new Error('the election model supports neither registry data nor learners');
@@ -232,6 +258,7 @@ export class Cores {
     const leader = lastLeader !== null && lastLeader.term === self.term ? lastLeader.ip : null;
     return {
       owner,
+      list,
       state,
       term: self.term,
       voteFor: this.#at(self.voteFor),
@@ -239,6 +266,7 @@ export class Cores {
       votes: keepsVotes ? this.#bits(peers.state.votes ?? []) : 0,
       holder: promise === 0 ? NONE : this.#at(known.promise.holder),
       promise,
+      yields: unitsIn((known.unlistedLeader?.until ?? now) - now),
       round: known.round === null ? NONE : this.#bits(known.round.grants),
       ...this.#leaseOf(core, owner, state, now),
       ...this.#rejoinOf(known.rejoin, owner, now),
@@ -293,8 +321,9 @@ export class Cores {
     return this.#timings[owner] as Timing;
   }
 
-  #newCore(owner: number, stored: StoredState | null): RaftCore {
-    const peers = new RaftPeerSet({ local: this.names[owner] as string, members: this.#members });
+  #newCore({ owner, list }: Place, stored: StoredState | null): RaftCore {
+    const members = this.#lists[list] as readonly Member[];
+    const peers = new RaftPeerSet({ local: this.names[owner] as string, members });
     return new RaftCore({ peers, random: () => 0, timing: this.#timingOf(owner), stored });
   }
 

@@ -163,7 +163,9 @@ function signatureOf(local: Local): string {
   return [
     local.state,
     local.term,
+    local.list,
     local.promise,
+    local.yields,
     local.gained,
     local.over,
     local.leaseLeft,

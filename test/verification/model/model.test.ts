@@ -29,12 +29,13 @@ describe('the model checker', () => {
       core.tick(NOW);
       return core;
     };
-    expect(cores.local(started({}), 0)).toMatchObject({ term: 0 });
-    expect(() => cores.local(started({ registry: (host) => new Registry(host) }), 0)).toThrow(
+    const place = { owner: 0, list: 0 };
+    expect(cores.local(started({}), place)).toMatchObject({ term: 0 });
+    expect(() => cores.local(started({ registry: (host) => new Registry(host) }), place)).toThrow(
       'registry data',
     );
     const learner = { term: 1, voteFor: 'a', promisedMs: 0, learner: 7 };
-    expect(() => cores.local(started({ stored: learner }), 0)).toThrow('learners');
+    expect(() => cores.local(started({ stored: learner }), place)).toThrow('learners');
   });
 
   test('hashes a million distinct states without a collision', () => {

@@ -11,6 +11,7 @@ import {
   INPUTS,
   LEARN,
   PASS,
+  RELIST,
   RESIGN,
   reaches,
   SAVED,
@@ -57,6 +58,7 @@ export class States implements Space {
       throw new Error('wipes and unequal timeouts cannot be combined with late saves');
     if (bounds.wipes > 0 && bounds.longer > 0)
       throw new Error('wipes cannot be combined with unequal timeouts');
+    if (bounds.wipes > 0 && bounds.lists.length > 0) throw new Error('wipes cannot be combined with lists');
     this.#bounds = bounds;
     this.cores = new Cores(bounds);
     this.#count = this.cores.count;
@@ -83,7 +85,7 @@ export class States implements Space {
     const vector = new Int32Array(this.size);
     const none = this.messageSets.id([]);
     for (let peer = 0; peer < this.#count; peer++) {
-      vector[2 * peer] = this.locals.id(this.cores.started(peer, 0, NONE, this.#bounds.timeout));
+      vector[2 * peer] = this.locals.id(this.cores.first(peer));
       vector[2 * peer + 1] = none * 4 + this.#bounds.slowClocks;
     }
     const { wipes, crashes, transfers, stands } = this.#bounds;
@@ -215,6 +217,7 @@ export class States implements Space {
       if (violation !== UNCHANGED) visit(peer * INPUTS + input, violation);
     };
     if (crashes > 0) attempt(CRASH);
+    if (this.cores.isListed(peer, local.list + 1)) attempt(RELIST);
     if (wipes > 0 && this.#mayBeWiped(vector, peer)) attempt(WIPE);
     if (local.pendingTerm !== NONE) {
       if (crashes > 0) attempt(CRASH_SAVED);
@@ -381,11 +384,15 @@ function isLess(a: Int32Array, b: Int32Array): boolean {
 
 /**
  * Returns the index of the first node in a node's symmetry class. The observers form their own class, and so
- * does a voter with a longer timeout.
+ * does a voter with a longer timeout. A class also ends where the next voter is not in the same member lists.
  */
-function firstAlike(at: number, { voters, longer }: Bounds): number {
+function firstAlike(at: number, bounds: Bounds): number {
+  const { voters, longer, lists } = bounds;
   if (at >= voters) return voters;
-  return longer > 0 && at > 0 ? 1 : 0;
+  if (at === 0 || (at === 1 && longer > 0)) return at;
+  const [previous, own] = [String.fromCharCode(96 + at), String.fromCharCode(97 + at)];
+  const isAlike = lists.every((list) => list.includes(previous) === list.includes(own));
+  return isAlike ? firstAlike(at - 1, bounds) : at;
 }
 
 /**

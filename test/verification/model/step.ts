@@ -40,6 +40,8 @@ export const CRASH_SAVED = SPECIAL + 3;
 export const SAVED = SPECIAL + 4;
 /** The node crashes, loses its store and restarts. */
 export const WIPE = SPECIAL + 5;
+/** The node restarts with the next member list. */
+export const RELIST = SPECIAL + 6;
 /** `LEARN + term` tells the node that a peer is in that term. */
 export const LEARN = SPECIAL + 8;
 export const RESIGN = SPECIAL + 16;
@@ -69,16 +71,16 @@ export interface Step {
 
 /** Builds a real `RaftCore` in the state `local`, and passes it one input. */
 export function step(cores: Cores, bounds: Bounds, local: Local, input: number): Step {
-  if (input === CRASH || input === CRASH_SAVED || input === WIPE) return restarted(cores, local, input);
+  if ([CRASH, CRASH_SAVED, WIPE, RELIST].includes(input)) return restarted(cores, bounds, local, input);
   const core = cores.core(local);
   if (input === PASS) {
     const { wiped } = local;
     const held = aged(local.held, cores.oldAge);
-    return { ...QUIET, next: { ...cores.local(core, local.owner, NOW + UNIT), wiped, held } };
+    return { ...QUIET, next: { ...cores.local(core, local, NOW + UNIT), wiped, held } };
   }
   const run = new Run(cores, bounds, core, local);
   run.take(input);
-  const next = { ...cores.local(core, local.owner), wiped: local.wiped, held: run.held };
+  const next = { ...cores.local(core, local), wiped: local.wiped, held: run.held };
   return {
     next,
     emits: run.emits,
@@ -99,16 +101,17 @@ function aged(held: readonly number[], oldAge: number): number[] {
   });
 }
 
-function restarted(cores: Cores, local: Local, input: number): Step {
+function restarted(cores: Cores, bounds: Bounds, local: Local, input: number): Step {
   const { owner, pendingTerm, pendingVote, savedTerm, savedVote, savedPromise } = local;
   const isSaved = input === CRASH_SAVED && pendingTerm !== NONE;
   const isEmpty = input === WIPE || local.rejoin !== NONE;
+  const place = { owner, list: local.list + (input === RELIST ? 1 : 0) };
   const started = isSaved
-    ? cores.started(owner, pendingTerm, pendingVote, savedPromise)
-    : cores.started(owner, savedTerm, savedVote, savedPromise, isEmpty);
+    ? cores.started(place, pendingTerm, pendingVote, savedPromise)
+    : cores.started(place, savedTerm, savedVote, savedPromise, isEmpty);
   const next = { ...started, wiped: input === WIPE ? 1 : local.wiped };
   const isForgetful =
-    !isEmpty && pendingTerm === NONE && (next.term !== local.term || next.voteFor !== local.voteFor);
+    !isEmpty && pendingTerm === NONE && (next.savedTerm !== local.term || next.savedVote !== local.voteFor);
   const violation = isForgetful ? `S3, S4: a restart forgets the vote of term ${local.term}` : null;
   return {
     next,
@@ -117,7 +120,8 @@ function restarted(cores: Cores, local: Local, input: number): Step {
     endsLeadership: true,
     endsCandidacy: true,
     endsRejoin: true,
-    isOutOfBounds: false,
+    // The only voter can campaign as soon as it starts.
+    isOutOfBounds: next.term > bounds.terms,
     violation,
   };
 }
@@ -186,11 +190,12 @@ class Run {
     else if (input === SAVED) {
       const { pendingTerm: term, pendingVote } = this.#local;
       const { voteFor } = this.#cores.snapshot(this.#local.owner, FOLLOWER, term, pendingVote);
-      const promisedMs = this.#core.getPeer(NOW).promisedMs ?? 0;
+      const promisedMs = this.#core.peers.isAlone ? 0 : (this.#core.getPeer(NOW).promisedMs ?? 0);
       this.#core.saved({ term, voteFor, promisedMs }, NOW);
     } else if (input >= RESIGN) this.#core.resign(NOW, this.#cores.names[input - RESIGN]);
     else {
-      const from = this.#local.owner === 0 ? 1 : 0;
+      const from = this.#cores.names.indexOf(this.#core.peers.others[0] ?? '');
+      if (from === NONE) return undefined;
       const peer = this.#cores.snapshot(from, FOLLOWER, input - LEARN, NONE);
       this.#core.receivedVoteReply(peer.ip, { ...peer, granted: false }, NOW);
     }
@@ -220,7 +225,9 @@ class Run {
         return message(ACK, reply.requestTerm, from, ageOf(code));
       }
       case QUESTION: {
-        const { term: own, empty } = core.getPeer(NOW, ID);
+        const { term: own, empty, senderRole } = core.getPeer(NOW, ID, name);
+        // The recovering node would ignore this reply. The membership model checks that.
+        if (senderRole === 'unlisted') return undefined;
         return message(empty === true ? EMPTY_ANSWER : ANSWER, own, from);
       }
       case ANSWER:
@@ -308,6 +315,7 @@ export function textOfInput(input: number, peer: number, names: readonly string[
   if (input === CRASH) return `${name} crashes and restarts`;
   if (input === CRASH_SAVED) return `${name} crashes and restarts after its save completed`;
   if (input === WIPE) return `${name} crashes, loses its store and restarts`;
+  if (input === RELIST) return `${name} restarts with the next member list`;
   if (input === SAVED) return `${name} completes its save`;
   if (input >= RESIGN) return `${name} transfers leadership to ${names[input - RESIGN]}`;
   return `${name} learns of term ${input - LEARN}`;

@@ -43,8 +43,9 @@ function describe(local: Local, names: readonly string[]): string {
   const vote = local.voteFor === NONE ? 'no vote' : `vote for ${names[local.voteFor]}`;
   const promise =
     local.promise === 0 ? '' : `, promise to ${names[local.holder] ?? 'nobody'} for ${local.promise}`;
+  const yields = local.yields === 0 ? '' : ', yields to an unlisted leader';
   const leads = local.state === LEADER ? `, ${local.leads === 1 ? 'leads' : 'does not lead'}` : '';
   const saves = local.pendingTerm === NONE ? '' : ', saves';
   const rejoins = local.rejoin === NONE ? '' : ', recovers';
-  return `${state} of term ${local.term}, ${vote}${promise}${leads}${saves}${rejoins}`;
+  return `${state} of term ${local.term}, ${vote}${promise}${yields}${leads}${saves}${rejoins}`;
 }

@@ -63,7 +63,10 @@ export class Process {
   constructor(origin: Origin, bounds: MembershipBounds) {
     this.#origin = origin;
     this.#bounds = bounds;
-    this.#stored = origin.store > 0 ? null : { term: 0, voteFor: null, promisedMs: TIMING.leaderTimeoutMs };
+    // A stored promise spares the search the states before a follower's first one. A node that has always been
+    // alone has made none, and would otherwise have to wait before its first election.
+    const promisedMs = origin.members.length === 1 ? 0 : TIMING.leaderTimeoutMs;
+    this.#stored = origin.store > 0 ? null : { term: 0, voteFor: null, promisedMs };
     this.core = this.#start();
   }
 
