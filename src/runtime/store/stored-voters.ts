@@ -67,7 +67,8 @@ function checkOmitted(former: readonly string[], { ip, members: { voters } }: Co
   refuseOutsideDevelopment(
     `restore the member list: this node last ran with the voters ${quoteAll(former)}, and the list now omits ${quoteAll(omitted)}, which could elect a second leader. ` +
       'If the list is in an env file, keep it on one line, in at most one pair of quotes. ' +
-      'To shrink the cluster on purpose, stop every node, and drop a minority of the voters at each start, as from three to two to one',
+      'If the former list was mistyped, correct one id per start. ' +
+      'To shrink the cluster on purpose, remove one voter at a time from the list of every node, as from three to two to one',
   );
 }
 

@@ -1,4 +1,5 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { StateReply } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { reportSkip } from '../../support/skips.ts';
@@ -36,6 +37,17 @@ async function publish(site: Site, key: string): Promise<void> {
 
 async function read(site: Site, key: string): Promise<unknown> {
   return site.ask((await leaderOf(site)).ip, { type: 'read', key });
+}
+
+/** Returns the span in which each leader of `loaded-service.ts` certainly led, in the order of their tokens. */
+function leadershipsIn(journal: string): readonly { token: number; first: number; last: number }[] {
+  const lines = readFileSync(journal, 'utf8').trim().split('\n');
+  const entries: { ip: string; token: number; from: number; to: number }[] = lines.map((line) =>
+    JSON.parse(line),
+  );
+  return [...Map.groupBy(entries, ({ ip, token }) => `${ip} ${token}`).values()]
+    .map((own) => ({ token: own[0]?.token ?? NaN, first: own[0]?.to ?? NaN, last: own.at(-1)?.from ?? NaN }))
+    .toSorted((a, b) => a.token - b.token);
 }
 
 const KEPT = { datum: expect.objectContaining({ value: '"kept"' }) };
@@ -107,13 +119,37 @@ describe.runIf(process.platform === 'linux')(
       expect(await site.type('billing-0', resign)).toContain('billing-');
     });
 
-    test('replaces a member with a new one', async () => {
-      await using site = await Site.open(false);
-      site.install('billing-3', 4);
-      const [replace] = commandsBelow('Changing membership');
-      await site.follow(replace);
-      const names = ['billing-0', 'billing-1', 'billing-3'];
-      expect(await voters(site, names)).toEqual(names);
+    test('grows from three nodes to five and back under load, with one leader at a time', async () => {
+      await using site = await Site.open(false, join(import.meta.dirname, 'loaded-service.ts'));
+      const [add = ''] = commandsBelow('Changing membership');
+      const [, restart = ''] = add.split('# on each other node in turn\n');
+      const [gate = ''] = commandsBelow('Rolling deploys');
+      const names = [...NAMES];
+      const finishChange = async (): Promise<void> => {
+        const addresses = names.map((_, at) => `10.0.0.${at + 1}:7001`).join(' ');
+        await site.type('billing-0', gate.replace(/10\.0\.0\.1.*7001/, addresses));
+        for (const name of names)
+          expect((await stateOf(site, name)).members?.map(({ ip }) => ip)).toEqual(names);
+      };
+      for (const name of ['billing-3', 'billing-4']) {
+        site.install(name, names.push(name));
+        await site.follow(add.replaceAll('billing-3', name).replace('10.0.0.4', `10.0.0.${names.length}`));
+        await finishChange();
+      }
+      while (names.length > NAMES.length) {
+        const removed = names.pop() ?? '';
+        await site.type(removed, `systemctl stop raftbeat@${removed}`);
+        site.retire(removed);
+        for (const name of names) await site.type(name, `sed -i 's/ ${removed}//' /etc/billing/environment`);
+        for (const name of names) await site.type(name, restart);
+        await finishChange();
+      }
+      const leaderships = leadershipsIn(site.path('.', 'journal'));
+      expect(leaderships.length).toBeGreaterThan(4);
+      for (const [at, next] of leaderships.slice(1).entries()) {
+        expect(next.token).toBeGreaterThan(leaderships[at]?.token ?? Infinity);
+        expect(next.first).toBeGreaterThan(leaderships[at]?.last ?? Infinity);
+      }
     });
   },
 );

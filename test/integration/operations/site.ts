@@ -29,6 +29,7 @@ const MANUAL = ['operations', 'recovery']
   .map((page) => readFileSync(join(ROOT, `src/docs/${page}.md`), 'utf8'))
   .join('\n');
 const UNIT = readFileSync(join(ROOT, 'examples/deployment/raftbeat@.service'), 'utf8');
+const SERVICE = join(ROOT, 'examples/deployment/service-with-discovery.ts');
 export const SECRET = 'a secret of some length';
 /**
  * The subnet that the manual uses. Tests map it into 127.0.0.0/8, because Linux treats that whole range as
@@ -64,11 +65,15 @@ export class Site implements AsyncDisposable {
     this.#client = new HttpTransport({ listen: false, secret: SECRET, address });
   }
 
-  /** Starts three machines with or without a registry, and waits until all know a leader. */
-  static async open(hasRegistry: boolean): Promise<Site> {
+  /**
+   * Starts three machines with or without a registry, and waits until all know a leader.
+   *
+   * @param service the program that each machine runs
+   */
+  static async open(hasRegistry: boolean, service: string = SERVICE): Promise<Site> {
     mkdirSync(CACHE_DIR, { recursive: true });
     const site = new Site(mkdtempSync(join(CACHE_DIR, 'site-')));
-    await site.#installTools();
+    await site.#installTools(service);
     const names = ['billing-0', 'billing-1', 'billing-2'];
     const peers = names.map((ip, at) => ({ ip, address: `${site.#network}${at + 1}:7001` }));
     const timeoutMs = hasRegistry ? 2_000 : 500;
@@ -95,6 +100,11 @@ export class Site implements AsyncDisposable {
     this.#createMachine(name, address);
     for (const file of config)
       cpSync(this.path('billing-0', `etc/billing/${file}`), this.path(name, `etc/billing/${file}`));
+  }
+
+  /** Forgets a machine whose service has stopped. */
+  retire(name: string): void {
+    this.#machines.delete(name);
   }
 
   /** Changes a machine's address. Its service must be stopped. */
@@ -170,7 +180,7 @@ export class Site implements AsyncDisposable {
   }
 
   /** Installs the tools that the commands need. */
-  async #installTools(): Promise<void> {
+  async #installTools(service: string): Promise<void> {
     await this.#client.start('operator', async () => ({
       code: 'UNSUPPORTED',
       message: 'this client accepts no requests',
@@ -183,10 +193,7 @@ export class Site implements AsyncDisposable {
       mode: 0o755,
     });
     writeFileSync(join(bin, 'sleep'), '#!/bin/sh\nexec /bin/sleep 0.1\n', { mode: 0o755 });
-    await buildProgram(
-      join(ROOT, 'examples/deployment/service-with-discovery.ts'),
-      join(this.#directory, 'service.mjs'),
-    );
+    await buildProgram(service, join(this.#directory, 'service.mjs'));
   }
 
   #createMachine(name: string, address: number): void {
@@ -197,10 +204,11 @@ export class Site implements AsyncDisposable {
 
   /**
    * Returns the machines that are named in one of the manual's shell comments. The word `anywhere` selects
-   * the first machine.
+   * the first machine, and `each other node` all but the newest.
    */
   #machinesIn(where: string): readonly string[] {
     if (where === 'anywhere') return ['billing-0'];
+    if (where === 'on each other node in turn') return [...this.#machines.keys()].slice(0, -1);
     return where === 'on each machine' ? [...this.#machines.keys()] : (where.match(/billing-\d/g) ?? []);
   }
 
@@ -208,6 +216,7 @@ export class Site implements AsyncDisposable {
   #localize(name: string, text: string): string {
     return text
       .replaceAll(/\/(?=(?:etc|opt|var\/lib)\/billing)/g, `${join(this.#directory, name)}/`)
+      .replaceAll('localhost', `${NETWORK}${this.#machines.get(name)}`)
       .replaceAll(NETWORK, this.#network)
       .replaceAll(NETWORK.replaceAll('.', '\\.'), this.#network.replaceAll('.', '\\.'));
   }

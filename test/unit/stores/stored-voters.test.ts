@@ -93,7 +93,7 @@ describe.each([FILE, nodeKind('lmdb', LmdbStore), HOST])('the store of the kind 
       const { code, message } = await rejection(kind.create(list(next)).start());
       expect(code).toBe('BAD_OPTION');
       expect(message).toMatch(
-        /^restore the member list: .*omits .*"c:1".*stop every node.*three to two to one/,
+        /^restore the member list: .*omits .*"c:1".*one id per start.*one voter at a time.*three to two to one/,
       );
       expect(message).not.toContain('recover');
     }
@@ -102,6 +102,10 @@ describe.each([FILE, nodeKind('lmdb', LmdbStore), HOST])('the store of the kind 
 
   test.each(['a abc abcde abc', 'abc abd', 'abc ab a', 'abcd ab'])('allows the lists %s', async (steps) => {
     expect(await runWith(...steps.split(' ').map(list))).toBe('started');
+  });
+
+  test('allows two mistyped ids to be corrected, one per start', async () => {
+    expect(await runWith(...['a', 'axy', 'aby', 'abc'].map(list))).toBe('started');
   });
 
   test('counts a voter that became an observer as omitted', async () => {
