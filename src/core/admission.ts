@@ -5,11 +5,11 @@ import { stepDown } from './leader.ts';
 import type { Beat, Vote } from './messages.ts';
 import { refusal, reportedRefusal } from './outgoing.ts';
 import type { PeerSnapshot } from './peer.ts';
-import { isBoundToAnother, promiseMs } from './promise.ts';
+import { isBoundToAnother, promiseMs, yieldsForMs } from './promise.ts';
 import { otherSender, wrongSenderError } from './reply-sender.ts';
 import type { Revision } from './revision.ts';
 import type { Core } from './state.ts';
-import { yieldsForMs, yieldTo } from './unlisted-leader.ts';
+import { yieldTo } from './unlisted-leader.ts';
 import { isNewerMemberList, mayLead, pendingMemberEntries } from './voting-rights.ts';
 
 // This file holds the admission checks. `core.ts` applies them to each message before a role handles the

@@ -2,7 +2,6 @@ import { leaseLeftMs } from './leadership.ts';
 import type { Beat } from './messages.ts';
 import type { Core } from './state.ts';
 import type { Timing } from './timing.ts';
-import { yieldsForMs } from './unlisted-leader.ts';
 
 // A follower promises its leader not to elect another node for a limited time. Every change to that
 // commitment goes through this file (section 3, promise).
@@ -73,4 +72,9 @@ export function promisedForMs(core: Core, ignoresPromise: boolean = false): numb
 /** Whether this node holds a lease, is in its startup wait, or has a promise to a leader other than `ip`. */
 export function isBoundToAnother(core: Core, ip: string): boolean {
   return promisedForMs(core, isPromisedTo(core, ip)) > 0;
+}
+
+/** Returns how many more milliseconds this node yields to an unlisted leader, or 0. */
+export function yieldsForMs({ state }: Core): number {
+  return Math.max(0, (state.unlistedLeader?.until ?? -Infinity) - state.now);
 }

@@ -9,7 +9,6 @@ import type { ElectionTimeouts } from './ranking.ts';
 import type { Registry } from './registry/registry.ts';
 import type { Revision } from './revision.ts';
 import { resolveTiming, type Timing } from './timing.ts';
-import type { UnlistedLeader } from './unlisted-leader.ts';
 
 // The state that a node keeps between inputs, grouped as in Figure 2 of the Raft paper. It consists of plain
 // objects, so that the model checker can load any state and apply one input.
@@ -77,6 +76,13 @@ export interface CoreState {
   aheadMs: number;
   /** When the latest heartbeat was sent, on the clock that the lease uses. */
   lastSentAt: number;
+}
+
+/** The sender of the latest heartbeat that was rejected because the sender is not a member. */
+export interface UnlistedLeader {
+  readonly ip: string;
+  /** Until this time, the receiver neither leads, campaigns nor votes. In ms of the core's clock. */
+  readonly until: number;
 }
 
 /** A pre-vote in progress. */

@@ -1,16 +1,9 @@
 import { stepDown } from './leader.ts';
 import { save } from './persistence.ts';
-import type { Core } from './state.ts';
+import type { Core, UnlistedLeader } from './state.ts';
 
 // A heartbeat from a node that is missing from a static member list proves that another list has a leader
 // (section 3, unlisted leader). The quorums of the two lists need not intersect.
-
-/** The sender of the latest heartbeat that was rejected because the sender is not a member. */
-export interface UnlistedLeader {
-  readonly ip: string;
-  /** Until this time, the receiver neither leads, campaigns nor votes. In ms of the core's clock. */
-  readonly until: number;
-}
 
 /**
  * Steps down, and stays out of elections until `leader.until`. A follower keeps following its own leader.
@@ -24,9 +17,4 @@ export function yieldTo(core: Core, leader: UnlistedLeader): void {
   if (core.self.state !== 'FOLLOWER') stepDown(core);
   // After a restart, the only voter must wait long enough to hear the next heartbeat. An empty store stays empty.
   if (core.peers.isAlone && core.state.rejoin === null) save(core, core.timing.leaderTimeoutMs);
-}
-
-/** Returns how many more milliseconds this node yields to an unlisted leader, or 0. */
-export function yieldsForMs({ state }: Core): number {
-  return Math.max(0, (state.unlistedLeader?.until ?? -Infinity) - state.now);
 }

@@ -1,5 +1,5 @@
 import type { AwaitedVoter } from '../../core/joining/founding.ts';
-import type { UnlistedLeader } from '../../core/unlisted-leader.ts';
+import type { UnlistedLeader } from '../../core/state.ts';
 import type { JobFault } from '../../wire/metrics-reply.ts';
 import type { LinkDoubt } from './bus-link.ts';
 import { cannotVote, type MemberStatus } from './member-status.ts';
