@@ -37,6 +37,8 @@ export interface CoreState {
   now: number;
   /** The leader that this node promised not to replace, and until when. */
   readonly promise: LeaderPromise;
+  /** The latest leader of another member list that this node has heard from, or null. */
+  unlistedLeader: UnlistedLeader | null;
   electionDue: number;
   heartbeatDue: number;
   campaignBackoffUntil: number;
@@ -76,6 +78,13 @@ export interface CoreState {
   lastSentAt: number;
 }
 
+/** The sender of the latest heartbeat that was rejected because the sender is not a member. */
+export interface UnlistedLeader {
+  readonly ip: string;
+  /** Until this time, the receiver neither leads, campaigns nor votes. In ms of the core's clock. */
+  readonly until: number;
+}
+
 /** A pre-vote in progress. */
 export interface PreVoteRound {
   readonly number: number;
@@ -97,6 +106,7 @@ export function newCoreState(
     learnerId: durable.learner,
     now: -Infinity,
     promise: { holder: null, until: -Infinity },
+    unlistedLeader: null,
     electionDue: 0,
     heartbeatDue: 0,
     campaignBackoffUntil: -Infinity,
