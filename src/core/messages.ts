@@ -104,6 +104,8 @@ export interface BeatReply extends PeerSnapshot, StoreIdentity {
   readonly jobFailed?: boolean;
   /** Set if a failed or hung job makes the follower a poor successor. */
   readonly jobFault?: boolean;
+  /** Whether the follower has a job or schedule. Absent means unknown, not false. The core ignores this field. */
+  readonly hasJobs?: boolean;
 }
 
 /** A long poll from a follower to its leader, which lets both nodes detect a disconnect (D17). */

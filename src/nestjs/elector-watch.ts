@@ -2,20 +2,12 @@ import { Logger } from '@nestjs/common';
 import { reasonOf } from '../runtime/reason.ts';
 import { LOG_CONTEXT, type ModuleElector } from './elector.ts';
 
-/** How long after its bootstrap an application may take to add a job through the injected elector. */
-const GRACE_MS = 10_000;
 const REMINDER_MS = 60_000;
 
-const NO_JOB =
-  'this instance can become the leader, but has no job. While it leads, the jobs of other instances do not run. ' +
-  'Give every instance the same jobs, or keep this one from leading: set priority: 0 on its replica or member, ' +
-  'or enabled: false in RaftbeatModule. Ignore this if you use only elect(), isLeader() or events';
-
-/** Logs why a started application runs no jobs. Its timers do not keep the process alive. */
+/** Logs why a started application runs no jobs. Its timer does not keep the process alive. */
 export class ElectorWatch {
   readonly #elector: ModuleElector;
   readonly #logger = new Logger(LOG_CONTEXT);
-  readonly #grace = setTimeout(() => this.#checkForJobs(), GRACE_MS).unref();
   readonly #reminder = setInterval(() => void this.#checkForFailure(), REMINDER_MS).unref();
   #jobsFailure: unknown = null;
 
@@ -30,15 +22,7 @@ export class ElectorWatch {
   }
 
   close(): void {
-    clearTimeout(this.#grace);
     clearInterval(this.#reminder);
-  }
-
-  #checkForJobs(): void {
-    // A test may have replaced the elector with a stub that has no `metrics`.
-    const { isRunning, jobs = [], schedules = [] } = this.#elector.metrics?.() ?? {};
-    if (isRunning && jobs.length + schedules.length === 0 && canLead(this.#elector))
-      this.#logger.warn(NO_JOB);
   }
 
   async #checkForFailure(): Promise<void> {
@@ -48,11 +32,6 @@ export class ElectorWatch {
         `the elector has failed, so this instance runs no jobs until you restart it: ${reasonOf(failure)}`,
       );
   }
-}
-
-function canLead(elector: ModuleElector): boolean {
-  if (!('members' in elector)) return elector.internalHasPriority;
-  return elector.members.some(({ ip, priority, observer }) => ip === elector.ip && priority > 0 && !observer);
 }
 
 /**

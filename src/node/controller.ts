@@ -62,6 +62,8 @@ export interface Watch {
   readonly hasFailedJob?: () => boolean;
   /** Whether a failed or hung job makes this node a poor choice as the leader. */
   readonly hasJobFault?: () => boolean;
+  /** Whether this node has a job or schedule, or undefined if its replies should not say. */
+  readonly hasJobs?: () => boolean | undefined;
   /** Called with the id and sender of each `peer` request. */
   readonly asked?: (id: number | undefined, sender?: string) => void;
 }
@@ -185,8 +187,13 @@ export class RaftController {
   }
 
   #withJobState(reply: BeatReply): BeatReply {
-    const noted = this.#watch?.hasFailedJob?.() === true ? { ...reply, jobFailed: true } : reply;
-    return this.#watch?.hasJobFault?.() === true ? { ...noted, jobFault: true } : noted;
+    const hasJobs = this.#watch?.hasJobs?.();
+    return {
+      ...reply,
+      ...(this.#watch?.hasFailedJob?.() === true && { jobFailed: true }),
+      ...(this.#watch?.hasJobFault?.() === true && { jobFault: true }),
+      ...(hasJobs !== undefined && { hasJobs }),
+    };
   }
 
   get #nacosRegistry(): NacosRegistry {

@@ -132,8 +132,9 @@ export class NodeDriver extends Mailbox {
     this.#listen();
   }
 
-  /** Arms the timer. */
+  /** Arms the timer, and begins the time in which the application may register its jobs. */
   start(): void {
+    this.#hooks.jobs.idlePolicy.restartGrace();
     this.changed();
   }
 
@@ -176,6 +177,24 @@ export class NodeDriver extends Mailbox {
    */
   peerHasFailedJob(ip: string): boolean {
     return this.core.peers.isNacos || this.#dispatcher.peersWithFailedJob.has(ip);
+  }
+
+  override peerHasJobs(ip: string): boolean | undefined {
+    return this.#dispatcher.peerHasJobs.get(ip);
+  }
+
+  override onPeerWithJobs(): void {
+    this.#hooks.jobs.onPeerWithJobs();
+  }
+
+  /** Unless the caller has chosen, passes over the peers without jobs, which would only hand over again. */
+  override transferLeadership(choice: SuccessorChoice = {}): Promise<string> {
+    const { election } = this;
+    const isOpen = choice.to === undefined && choice.suggested === undefined;
+    const hasIdlePeer = this.core.peers.otherVoters.some((ip) => election.peerLacksJobs(ip));
+    if (!isOpen || !hasIdlePeer) return super.transferLeadership(choice);
+    const suggested = election.successorWithJobs(() => true);
+    return super.transferLeadership({ suggested, isCandidate: (ip) => ip === suggested });
   }
 
   /** Returns what the deploy gate needs to know about this node. */

@@ -55,5 +55,6 @@ function createWatch({ driver, monitor, counters, warnings, jobs, metrics }: Inb
     startupWaitMs: () => monitor.startupWaitMs,
     hasFailedJob: () => !core.peers.isNacos && jobs.hasFailedJob,
     hasJobFault: () => !core.peers.isNacos && jobs.shouldAvoidLeadership,
+    hasJobs: () => (core.peers.isNacos ? undefined : jobs.idlePolicy.hasJobs),
   };
 }

@@ -100,13 +100,16 @@ export class Arbiter {
     if (request.type !== 'beat') return reply;
     // The arbiter replies on behalf of all other replicas. It reports `jobFailed` until another replica asks
     // to take over, which only a replica without a failed job does. This keeps a leader whose job is failing
-    // from handing over to a replica on which the job fails too.
+    // from handing over to a replica on which the job fails too. A request also tells an idle leader that
+    // another replica has jobs.
+    const { isRequested } = this.lease.turns;
     return {
       ...reply,
       term,
       requestTerm: term,
       sentAt: request.sentAt,
-      jobFailed: !this.lease.turns.isRequested,
+      jobFailed: !isRequested,
+      ...(isRequested && { hasJobs: true }),
     };
   }
 
@@ -178,8 +181,8 @@ export class Arbiter {
       this.#failure = null;
     // A replica that may not lead must not request a turn either, which would depose the leader for nothing.
     if (this.#isStopped || !this.#options.mayLead()) return;
-    // `requestTurn` asks to take over if the lease holder's job keeps failing. If the call fails, the next
-    // poll repeats it.
+    // `requestTurn` asks to take over if the lease holder is idle, or its job keeps failing. If the call fails,
+    // the next poll repeats it.
     if (!this.lease.isFree) return this.lease.requestTurn().catch(() => {});
     this.#forwardChange();
     // The term is raised to the Unix time, so that fencing tokens keep increasing even if the shared record

@@ -35,6 +35,13 @@ export interface LeaseEntry {
    * released lease, `offered` asks the successor not to hand back.
    */
   readonly turn?: 'offered' | 'requested';
+  /**
+   * If false, the holder is idle, and a replica with jobs asks to take over through `turn`. If true, idle replicas
+   * let the others succeed the holder first. Absent means unknown.
+   */
+  readonly hasJobs?: boolean;
+  /** Marks a release that is meant for a replica with jobs, because one has asked for it, or a job has failed. */
+  readonly reserved?: true;
 }
 
 export function encodeEntry(entry: LeaseEntry): string {

@@ -1,21 +1,24 @@
 import type { Timing } from '../core/timing.ts';
 import type { FailurePolicy } from '../runtime/jobs/failure-policy.ts';
+import type { IdlePolicy } from '../runtime/jobs/idle-policy.ts';
 import { isGoodRun } from '../runtime/jobs/turns.ts';
-import type { EndedPools } from './ended-pools.ts';
 import type { LeaseEntry } from './lease-entry.ts';
+
+/** The head start of replicas with jobs, in heartbeat intervals: one for their next poll, and one for the swap. */
+const HEAD_START = 2;
 
 export interface TurnOptions {
   readonly timing: Timing;
   readonly policy: Pick<
     FailurePolicy,
-    'hasFailingJob' | 'hasSeveralFailingJobs' | 'hasFailingPeer' | 'hasLiveJob' | 'isSecondChoice'
+    'hasFailingJob' | 'hasSeveralFailingJobs' | 'hasFailingPeer' | 'isSecondChoice' | 'shouldAvoidLeadership'
   >;
-  readonly endedPools: Pick<EndedPools, 'blockAllSchedules'>;
+  readonly idlePolicy: Pick<IdlePolicy, 'hasJobs' | 'knowsOfJobs' | 'isIdle' | 'areSchedulesBlocked'>;
 }
 
 /**
- * The rules by which replicas pass a failing job on through the lease's `turn` field; see "Failed jobs" in
- * protocol.md. It lives for one start of a replica, whereas the `FailurePolicy` outlives a stop.
+ * The rules by which replicas pass leadership on through the lease; see "Failed jobs" and "Instances without jobs" in
+ * protocol.md. It lives for one start of a replica, whereas the policies outlive a stop.
  */
 export class TurnTaking {
   /** Whether the last holder marked its release as one-way, so that its successor does not hand back. */
@@ -25,6 +28,8 @@ export class TurnTaking {
   readonly #options: TurnOptions;
   /** The latest term in which a replica asked to take over. */
   #requestedTerm: number | null = null;
+  /** Whether that request was made because the holder was idle. */
+  #wasIdleWhenRequested = false;
   /** Since when this replica has been offering its turn, or null if it is not. */
   #offeredSince: number | null = null;
 
@@ -38,28 +43,44 @@ export class TurnTaking {
    * @param isHolder whether this replica holds that lease
    * @param isHandover whether another replica has released it, and this one may take it
    */
-  observe({ turn, term }: LeaseEntry, isHolder: boolean, isHandover: boolean, now: number): void {
+  observe({ turn, term, hasJobs }: LeaseEntry, isHolder: boolean, isHandover: boolean, now: number): void {
     const isOffered = turn === 'offered';
-    if (turn === 'requested') this.#requestedTerm = term;
+    if (turn === 'requested') {
+      this.#requestedTerm = term;
+      this.#wasIdleWhenRequested = hasJobs === false;
+    } else if (this.#wasIdleWhenRequested && hasJobs !== false) {
+      // The holder has found work. The replica that asked may be gone by the time that this matters again.
+      this.#requestedTerm = null;
+    }
     this.isRequested = isHolder && term === this.#requestedTerm;
     this.#offeredSince = isHolder && isOffered ? (this.#offeredSince ?? now) : null;
     if (!isHolder) this.wasHandoverOneWay = isOffered && isHandover;
   }
 
-  /** Whether this replica's next write, which has the given state, says `turn: 'offered'`. */
-  shouldOffer(state: LeaseEntry['state'], now: number): boolean {
-    if (state === 'released') return this.#needsOneWayHandover(now);
-    return state === 'held' && this.#isFailing && !this.isRequested;
+  /** Returns what this replica's next write, which has the given state, tells the others. */
+  fieldsFor(state: LeaseEntry['state'], now: number): Pick<LeaseEntry, 'turn' | 'hasJobs' | 'reserved'> {
+    if (state === 'vacant') return {};
+    const { policy, idlePolicy } = this.#options;
+    const { hasJobs, knowsOfJobs, isIdle } = idlePolicy;
+    const isReleased = state === 'released';
+    const isFailing = policy.hasFailingJob || this.#hasEndedPools;
+    const isOffered = isReleased ? this.#needsOneWayHandover(now) : isFailing && !this.isRequested;
+    const isReserved = isReleased && (this.isRequested || (hasJobs === true && policy.shouldAvoidLeadership));
+    return {
+      ...(isOffered && { turn: 'offered' }),
+      // Say nothing while the application may still be about to register its jobs.
+      ...((knowsOfJobs || isIdle) && { hasJobs: !isIdle }),
+      ...(isReserved && { reserved: true }),
+    };
   }
 
   /** Whether to ask the holder of another replica's lease for its turn. */
-  shouldRequest({ turn }: LeaseEntry): boolean {
-    return turn === 'offered' && !this.#isFailing;
-  }
-
-  /** Whether this replica must hand over although no job has failed, so that the policy would not. */
-  get shouldResign(): boolean {
-    return this.isRequested && this.#cannotWork;
+  shouldRequest({ turn, hasJobs }: LeaseEntry): boolean {
+    const { policy, idlePolicy } = this.#options;
+    if (turn === 'requested' || idlePolicy.hasJobs === false) return false;
+    // Even a failing job is better off here than on a holder that would never retry it.
+    if (hasJobs === false && idlePolicy.hasJobs === true) return true;
+    return turn === 'offered' && !policy.hasFailingJob;
   }
 
   /**
@@ -68,21 +89,31 @@ export class TurnTaking {
    */
   get deferralMs(): number {
     const { policy, timing } = this.#options;
-    if (policy.isSecondChoice && !this.#cannotWork) return timing.heartbeatMs;
-    return this.#isFailing ? 2 * timing.heartbeatMs : 0;
-  }
-
-  get #isFailing(): boolean {
-    return this.#options.policy.hasFailingJob || this.#cannotWork;
+    if (this.#hasEndedPools) return 2 * timing.heartbeatMs;
+    if (policy.isSecondChoice) return timing.heartbeatMs;
+    return policy.hasFailingJob ? 2 * timing.heartbeatMs : 0;
   }
 
   /**
-   * Whether leadership is wasted on this replica. It then counts as having a failed job. A replica with a live job
-   * does not, because a follower asks for its turn even if that job has failed there with `retry: false`.
+   * How much longer than usual a replica without jobs waits before it replaces another replica's lease. It waits
+   * only if the lease shows that jobs exist, so that a service without any fails over as fast as it can.
    */
-  get #cannotWork(): boolean {
-    const { endedPools, policy } = this.#options;
-    return endedPools.blockAllSchedules && !policy.hasLiveJob;
+  idleWaitMs({ hasJobs, reserved, timeoutMs }: LeaseEntry): number {
+    const { idlePolicy, timing } = this.#options;
+    if (idlePolicy.hasJobs !== false) return 0;
+    // Wait even for the writer, which may take its release back after the timeout. Otherwise the lease could visit
+    // every replica without jobs.
+    if (reserved === true) return timeoutMs + HEAD_START * timing.heartbeatMs;
+    return hasJobs === true && idlePolicy.isIdle ? HEAD_START * timing.heartbeatMs : 0;
+  }
+
+  /**
+   * Ended pools prove that jobs exist. Such a replica therefore offers its turn and defers even if no lease says so,
+   * which also works beside replicas that ignore `hasJobs`.
+   */
+  get #hasEndedPools(): boolean {
+    const { idlePolicy } = this.#options;
+    return idlePolicy.isIdle && idlePolicy.areSchedulesBlocked();
   }
 
   /**

@@ -1,6 +1,7 @@
 import { allowedSuccessors, electableVoters } from '../core/successors.ts';
 import type { Mailbox } from './driving/mailbox.ts';
 import type { Election } from './jobs/types.ts';
+import { bestSuccessorAmong } from './successor-choice.ts';
 
 /**
  * Adapts a running core for the job runner, so that the runner needs no special cases for the Nacos rules.
@@ -47,6 +48,15 @@ export class CoreElection implements Election {
 
   peerHasFault(ip: string): boolean {
     return this.#mailbox.core.state.lease.state.jobFaults.has(ip);
+  }
+
+  peerLacksJobs(ip: string): boolean {
+    return this.#mailbox.peerHasJobs(ip) === false;
+  }
+
+  successorWithJobs(isCandidate: (ip: string) => boolean): string | undefined {
+    const mailbox = this.#mailbox;
+    return bestSuccessorAmong(mailbox.core, (ip) => mailbox.peerHasJobs(ip) === true && isCandidate(ip));
   }
 
   /**

@@ -69,6 +69,9 @@ export interface Elector {
    * returned signal is aborted when that leadership ends; call `elect` again to wait until this process is
    * re-elected. A node or a replica is started first if necessary.
    *
+   * A node or replica without jobs normally yields to one that has some, but not the leadership that this call
+   * returns. The call itself takes leadership from no one.
+   *
    * If the elector stops first, the call rejects with `NOT_RUNNING`. Catch that error, or a standby ends with
    * a stack trace on SIGTERM.
    *
@@ -92,7 +95,8 @@ export interface Elector {
    * new run never starts before the previous one has ended. Resolves when the elector stops, the host leaves
    * the group, or `options.signal` is aborted, which also ends the job.
    *
-   * Nothing runs until you call `start()` on the node, replica or host.
+   * Nothing runs until you call `start()` on the node, replica or host. A node or replica that has no job or schedule
+   * hands leadership to one that has. A group does not, so register a group's jobs on all of its hosts.
    *
    * If the job throws, the elector emits `error`, hands over leadership, and runs the job again after a
    * backoff. With `retry: false`, this call rejects instead. If the job throws after its signal was aborted, the

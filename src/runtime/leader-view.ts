@@ -218,6 +218,7 @@ export class LeaderView {
     if (this.#source === null) return;
     const ifVoluntary = (): string => {
       if (this.#owner.isStopping()) return this.#shutdownReason;
+      if (this.jobs?.idlePolicy.hasYielded) return 'it has no jobs to run, and another instance does';
       // `hasFailedJob` would be wrong here, because it stays true for a while after a job has recovered.
       return this.jobs?.shouldAvoidLeadership ? 'it resigned with a failed or hung job' : 'it resigned';
     };

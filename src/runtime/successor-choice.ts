@@ -23,6 +23,16 @@ export function isSuccessorBehind(core: RaftCore, choice: SuccessorChoice): bool
   return successor !== undefined && !hasWholeLog(core, core.peers.spelled(successor));
 }
 
+/** Applies the core's rule for successors to some of the voters. Returns undefined if none of them is live. */
+export function bestSuccessorAmong(core: RaftCore, isCandidate: (ip: string) => boolean): string | undefined {
+  const priorityOf = (ip: string): number => core.peers.member(ip)?.priority ?? 0;
+  const allowed = allowedSuccessors(core, { mayCatchUp: true, isCandidate });
+  return (
+    preferredSuccessors(core, true).find(isCandidate) ??
+    allowed.toSorted((a, b) => priorityOf(b) - priorityOf(a))[0]
+  );
+}
+
 function targetOf(
   core: RaftCore,
   { to, suggested, isCandidate }: SuccessorChoice,

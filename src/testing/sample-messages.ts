@@ -148,6 +148,7 @@ const SAMPLES: Samples = {
     },
     {
       ...{ ...peer, ...identity, requestTerm: term, sentAt: ms, jobFailed: true, jobFault: true },
+      hasJobs: false,
       data: { ok: true, match: revision, base: revision, last: revision },
     },
   ],

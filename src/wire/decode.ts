@@ -157,6 +157,7 @@ export function decodeBeatReply(raw: unknown): BeatReply {
   if (fields.has('store')) reply.store = fields.integer('store');
   if (fields.has('jobFailed')) reply.jobFailed = fields.boolean('jobFailed');
   if (fields.has('jobFault')) reply.jobFault = fields.boolean('jobFault');
+  if (fields.has('hasJobs')) reply.hasJobs = fields.boolean('hasJobs');
   return reply;
 }
 

@@ -29,6 +29,8 @@ export class Dispatcher {
   readonly #nacosQueues = new Map<string, RaftRequest[]>();
   /** The peers whose latest heartbeat reply reported a failed job. */
   readonly peersWithFailedJob: Set<string> = new Set();
+  /** For each peer, the `hasJobs` field of its latest heartbeat reply. */
+  readonly peerHasJobs: Map<string, boolean | undefined> = new Map();
   /** The outcome of the latest leadership transfer request: null if it was accepted. */
   transfer: Promise<RaftError | null> = Promise.resolve(null);
 
@@ -123,7 +125,8 @@ export class Dispatcher {
     });
   }
 
-  #noteJobState(ip: string, { jobFailed }: BeatReply): void {
+  #noteJobState(ip: string, { jobFailed, hasJobs }: BeatReply): void {
+    this.peerHasJobs.set(ip, hasJobs);
     if (jobFailed === true) this.peersWithFailedJob.add(ip);
     else this.peersWithFailedJob.delete(ip);
   }
@@ -153,7 +156,10 @@ export class Dispatcher {
       if (request.type === 'beat') this.#noteJobState(from, reply as BeatReply);
       this.#mailbox.deliver(
         input,
-        () => onSettled(null),
+        () => {
+          onSettled(null);
+          if (request.type === 'beat' && this.peerHasJobs.get(from)) this.#mailbox.onPeerWithJobs();
+        },
         (cause) => onFailure(cause, from),
       );
     };

@@ -90,6 +90,14 @@ export abstract class Mailbox {
    */
   protected committed(_changes: readonly DatumChange[]): void {}
 
+  /** Whether the peer has a job or schedule, or undefined if it has not said. Only nodes report this. */
+  peerHasJobs(_ip: string): boolean | undefined {
+    return undefined;
+  }
+
+  /** Called after the core has handled a heartbeat reply from a peer that has a job or schedule. */
+  onPeerWithJobs(): void {}
+
   /** The number of inputs that are queued or in progress. */
   get queueLength(): number {
     return this.#queue.length + (this.#current === null ? 0 : 1);

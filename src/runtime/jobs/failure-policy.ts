@@ -120,7 +120,7 @@ export class FailurePolicy {
 
   /**
    * Records that a job with `retry: false` has thrown, and returns whether to hand over. No cooldown applies, because
-   * the process is likely to exit when `whileLeader` rejects.
+   * the process is likely to exit when `whileLeader` rejects. For the same reason, even a peer without jobs will do.
    */
   onFinalFailure(): boolean {
     this.#failover.resetRepeats();

@@ -37,6 +37,11 @@ const POLLS_PER_WAIT = 50;
 /** How many recent leaders to remember. This exceeds the number of voters in any practical cluster. */
 const MAX_RECENT_LEADERS = 32;
 
+/** Returns the live successors that may have the failed job. A peer without jobs cannot try it. */
+function workersOf(election: Election, isCandidate = (_ip: string): boolean => true): readonly string[] {
+  return election.liveSuccessors((ip) => !election.peerLacksJobs(ip) && isCandidate(ip));
+}
+
 /**
  * Decides when, and to whom, a leader with a failed job hands over. A node cannot tell whether the cause of a
  * failure is local, so leadership moves until every node has tried the job. After a job with `retry` has
@@ -92,7 +97,7 @@ export class JobFailover {
 
   /** Whether there are peers that could take over, but the failing `retry` job has failed on all of them. */
   hasFailedEverywhere(election: Election): boolean {
-    return election.liveSuccessors().length > 0 && !this.#hasUntriedPeer(election);
+    return workersOf(election).length > 0 && !this.#hasUntriedPeer(election);
   }
 
   /**
@@ -107,7 +112,7 @@ export class JobFailover {
     // Wait at least one election timeout after the election. This gives the application time to register the
     // job again, and gives every live peer time to acknowledge a heartbeat.
     if (now < this.#leaderSince + timing.leaderTimeoutMs) return false;
-    const live = election.liveSuccessors();
+    const live = workersOf(election);
     const hasHealthyPeer = live.some((ip) => !election.peerHasFault(ip) && !this.#owner.peerHasFailedJob(ip));
     const waitedTimeouts = (now - this.#lastRepeatAt) / timing.leaderTimeoutMs;
     const isDue = waitedTimeouts >= FIRST_REPEAT * 2 ** (this.#repeats - 1);
@@ -132,11 +137,13 @@ export class JobFailover {
     // A job can fail before a new leader has heard from every peer. Wait for them before settling for a faulty one.
     const until = this.#leaderSince + timing.requestTimeoutMs;
     const mayFindBetter = (): boolean =>
-      election.liveSuccessors().some((ip) => election.peerHasFault(ip)) && election.hasUnheardVoter();
+      workersOf(election).some((ip) => election.peerHasFault(ip)) && election.hasUnheardVoter();
     while (clock.now() < until && !hasCrashed() && mayFindBetter())
       await new Promise<void>((resolve) => clock.setTimer(resolve, timing.requestTimeoutMs / POLLS_PER_WAIT));
     // Apply the rule only to the peers that deserve a turn. A fault of another job must not rule out the last of them.
-    const isCandidate = this.#hasUntriedPeer(election) ? this.#deservesTurn : undefined;
+    const hasUntriedPeer = this.#hasUntriedPeer(election);
+    const isCandidate = (ip: string): boolean =>
+      !election.peerLacksJobs(ip) && (!hasUntriedPeer || this.#deservesTurn(ip));
     const successor = this.#successor(election.liveSuccessors(isCandidate));
     if (successor !== undefined) this.#noteTurn(successor);
     return election.transfer(successor, isCandidate);
@@ -144,7 +151,7 @@ export class JobFailover {
 
   #hasUntriedPeer(election: Election): boolean {
     // Under the Nacos rules, `liveSuccessors` returns every voter.
-    return election.liveSuccessors(this.#deservesTurn).some(this.#deservesTurn);
+    return workersOf(election, this.#deservesTurn).some(this.#deservesTurn);
   }
 
   #begin(): boolean {

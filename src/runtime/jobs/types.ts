@@ -69,6 +69,10 @@ export interface Election {
   hasUnheardVoter(): boolean;
   /** Whether the peer `ip` is known to have a failed or hung job. */
   peerHasFault(ip: string): boolean;
+  /** Whether the peer `ip` has reported that it has no job or schedule. */
+  peerLacksJobs(ip: string): boolean;
+  /** Returns the best live successor among the candidates that have reported a job or schedule. */
+  successorWithJobs(isCandidate: (ip: string) => boolean): string | undefined;
   /** Gives up leadership without waiting for jobs, preferably to `to`. */
   transfer(to?: string, isCandidate?: (ip: string) => boolean): Promise<unknown>;
   /**

@@ -66,6 +66,11 @@ export function delayTransferReplies(network: Network, delayMs: () => number): v
   });
 }
 
+/** Registers a job that does nothing on each elector, so that none is passed over for having no jobs. */
+export function giveJobs(electors: readonly Pick<Elector, 'whileLeader'>[]): void {
+  for (const elector of electors) elector.whileLeader(() => {}).catch(() => {});
+}
+
 export function sleeper(world: World): (ms: number) => Promise<void> {
   const clock = world.host();
   return (ms) => new Promise((resolve) => void clock.setTimer(resolve, ms));

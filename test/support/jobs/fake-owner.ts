@@ -66,6 +66,8 @@ export class FakeOwner implements JobOwner, Election {
   leaseLeftMs = () => L;
   pendingStart = () => this.start;
   peerHasFault = (ip: string) => this.peersWithFault.has(ip);
+  peerLacksJobs = () => false;
+  successorWithJobs = () => undefined;
   peerHasFailedJob = (ip: string) => this.peersWithFailedJob.has(ip);
   onFault = () => void this.faultReports++;
   emitError = (error: RaftError) => void this.errors.push(error);

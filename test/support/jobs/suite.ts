@@ -6,6 +6,7 @@ import { gate, outcome, settle } from '../promises.ts';
 import { RUNS_ALL, sweepOr } from '../sweeps.ts';
 import {
   type CreateCluster,
+  giveJobs,
   HANDOVER_MS,
   type JobCluster,
   type JobMember,
@@ -46,6 +47,14 @@ export async function startCluster({ world, members }: JobCluster) {
     return job;
   };
   return { world, members, leader, others, warnings, until, untilFailover, sleep, slowJob };
+}
+
+/** Like `startCluster`, but the followers have a job, so that they take over promptly, and keep leadership. */
+export async function startWorkers(cluster: JobCluster): ReturnType<typeof startCluster> {
+  const started = await startCluster(cluster);
+  giveJobs(started.others.map(({ raft }) => raft));
+  await started.world.advance(L / 2);
+  return started;
 }
 
 const faultsOf = ({ service }: JobMember) => service.metrics().health.jobFaults.map(({ state }) => state);
@@ -103,7 +112,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     });
 
     test('when a job calls this method during shutdown, the node still waits for the other jobs', async () => {
-      const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
+      const { leader, slowJob, untilFailover, warnings } = await startWorkers(create(3));
       const callsBack = (context: LeaderContext) => untilAborted(context).then(() => handOver(leader));
       void leader.raft.whileLeader(callsBack);
       void leader.raft.whileLeader(callsBack);
@@ -123,7 +132,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     });
 
     test('waits even for the job that called it, if the call is made inside outsideJob()', async () => {
-      const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
+      const { leader, slowJob, untilFailover, warnings } = await startWorkers(create(3));
       const job = slowJob(2 * L, () => void settle().then(() => outsideJob(() => handOver(leader))));
       await untilFailover();
       expect([job.hasEnded, warnings]).toEqual([true, []]);
@@ -146,7 +155,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     });
 
     test('if stop() is called while the handover is waiting for a slow job, the handover deadline does not change', async () => {
-      const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
+      const { world, leader, slowJob, untilFailover, warnings } = await startWorkers(create(3));
       slowJob(100 * L);
       await settle();
       void handOver(leader);
@@ -189,7 +198,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
 
   describe(`${name}: a leader`, () => {
     test('waits for a hung job from an earlier term to end before starting that job again', async () => {
-      const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
+      const { world, leader, others, until, untilFailover, warnings } = await startWorkers(create(2));
       const hang = gate();
       let runs = 0;
       void leader.raft.whileLeader(() => (runs++ === 0 ? hang.shut : undefined));
@@ -230,7 +239,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     });
 
     test('with retry: false, hands over leadership if its job fails, and does so again if it is later re-elected', async () => {
-      const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
+      const { world, leader, others, until, untilFailover, warnings } = await startWorkers(create(2));
       const ended = leader.raft.whileLeader(fail, { retry: false }).catch((error) => error);
       await untilFailover();
       await world.advance(L);
@@ -356,7 +365,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     });
 
     test('does not cause a failover until the job that started it has ended', async () => {
-      const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
+      const { leader, slowJob, untilFailover, warnings } = await startWorkers(create(3));
       const outer = slowJob(L, () => leader.raft.whileLeader(fail, { retry: false }).catch(ignore));
       await untilFailover();
       expect([outer.hasEnded, warnings]).toEqual([true, []]);

@@ -53,6 +53,7 @@ const RULES = {
   },
   async 'a stopping leader renews the lease until its job has ended, then releases it'(world) {
     const [leader, follower] = await world.pair();
+    void follower.replica.whileLeader(() => {});
     void leader.replica.whileLeader(() => world.sleep(2.5 * TIMEOUT));
     await world.run(10);
     void leader.replica.stop();

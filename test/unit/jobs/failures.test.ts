@@ -1,8 +1,8 @@
 import { type LeaderContext, RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/constants.ts';
-import { delayTransferReplies, PEER_CLUSTERS } from '../../support/jobs/clusters.ts';
-import { startCluster } from '../../support/jobs/suite.ts';
+import { delayTransferReplies, giveJobs, PEER_CLUSTERS } from '../../support/jobs/clusters.ts';
+import { startCluster, startWorkers } from '../../support/jobs/suite.ts';
 import { outcome, settle } from '../../support/promises.ts';
 import { sweep } from '../../support/sweeps.ts';
 import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.ts';
@@ -130,7 +130,9 @@ describe('when a job throws on the leader', () => {
 
   test('a quick re-election does not shorten the retry backoff', async () => {
     const cluster = new NodeCluster();
-    const { leader } = await cluster.elect();
+    const { leader, followers } = await cluster.elect();
+    giveJobs(followers.map(({ node }) => node));
+    await cluster.advance(L / 2);
     const startedAt: number[] = [];
     const job = (): never => {
       startedAt.push(cluster.now);
@@ -249,7 +251,7 @@ test('without an `error` listener, a node prints errors to the console', async (
 
 describe.each(sweep(PEER_CLUSTERS))('%s: after a job without `retry` has failed', (_, create) => {
   test('the health status shows the failure until the same job function is registered again', async () => {
-    const { world, leader, others, untilFailover, warnings } = await startCluster(create(2));
+    const { world, leader, others, untilFailover, warnings } = await startWorkers(create(2));
     const faults = () => leader.service.metrics().health.jobFaults.map(({ state }) => state);
     const errors: string[] = [];
     leader.raft.on('error', ({ code }) => errors.push(code));
@@ -294,7 +296,7 @@ describe.each(sweep(PEER_CLUSTERS))('%s', (_, create) => {
   );
 
   test('does not hand a failing job to a peer that is down', async () => {
-    const { world, leader, others, until } = await startCluster(create(3));
+    const { world, leader, others, until } = await startWorkers(create(3));
     await others[0].service.stop();
     await world.advance(L);
     void leader.raft.whileLeader(fail);

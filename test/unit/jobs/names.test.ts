@@ -11,7 +11,7 @@ import {
   PEER_CLUSTERS,
   untilAborted,
 } from '../../support/jobs/clusters.ts';
-import { startCluster } from '../../support/jobs/suite.ts';
+import { startCluster, startWorkers } from '../../support/jobs/suite.ts';
 import { settle } from '../../support/promises.ts';
 import { World } from '../../support/virtual/time.ts';
 
@@ -74,7 +74,7 @@ describe.each([...PEER_CLUSTERS, ['Replica', replicas] as const])('%s', (_, crea
   });
 
   test('a former leader still lists its failed job as retrying', async () => {
-    const { world, leader } = await startCluster(create(2));
+    const { world, leader } = await startWorkers(create(2));
     leader.raft.on('error', doNothing);
     void leader.raft.whileLeader(poll);
     await world.advance(3 * L);

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { gate } from '../../support/promises.ts';
 import { kindsOr } from '../../support/schedules/kinds.ts';
 import { elected } from '../../support/schedules/service.ts';
@@ -9,6 +10,7 @@ test.each(kindsOr('replicas'))(
     const service = await elected(kind);
     const { leader } = service;
     const job = gate();
+    giveJobs(service.followers.map(({ raft }) => raft));
     void leader.raft.whileLeader(() => job.shut);
     await service.runTo(6);
     leader.clock.stall();

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { A, B, C, H, L } from '../../support/constants.ts';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { fail } from '../../support/schedules/schedule-cluster.ts';
 import { HostCluster } from '../../support/virtual/host-cluster.ts';
 import { electedCluster, NodeCluster } from '../../support/virtual/node-cluster.ts';
@@ -7,6 +8,7 @@ import { electedCluster, NodeCluster } from '../../support/virtual/node-cluster.
 test('a failed job reaches a voter whose round trip spans several heartbeats', async () => {
   const { cluster, leader, followers } = await electedCluster({ heartbeatMs: 30 });
   const [near, far] = followers;
+  giveJobs([leader.node, far.node]);
   cluster.network.treat((_from, to) => (to === far.ip ? { does: 'carry', replyMs: 90 } : null));
   await cluster.advance(L);
   for (const { node } of [leader, near]) void node.whileLeader(fail);
@@ -70,6 +72,7 @@ test.each(['nodes', 'groups'])(
     await cluster.elect();
     await cluster.advance(L);
     const faulty = leader();
+    giveJobs([A, B, C].filter((ip) => ip !== faulty).map(elector));
     elector(faulty)
       .whileLeader(fail, { retry: false })
       .catch(() => {});

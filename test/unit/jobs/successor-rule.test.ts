@@ -3,7 +3,7 @@ import type { Elector, RaftNode } from 'raftbeat';
 import type { RaftGroup } from 'raftbeat/host';
 import { describe, expect, test } from 'vitest';
 import { H, L } from '../../support/constants.ts';
-import { untilAborted } from '../../support/jobs/clusters.ts';
+import { giveJobs, untilAborted } from '../../support/jobs/clusters.ts';
 import { forbidUnhandledRejections } from '../../support/promises.ts';
 import { sweepOr } from '../../support/sweeps.ts';
 import { HostCluster } from '../../support/virtual/host-cluster.ts';
@@ -167,6 +167,7 @@ async function prepare(
   const { elector, lead, advance } = setup;
   // A group remembers its former leaders only once it has a job.
   void elector(LEADER).whileLeader(untilAborted);
+  giveJobs([PREFERRED, BACKUP, SPARE].map(elector));
   await advance(H);
   await lead(PREFERRED);
   await advance(2 * L);

@@ -1,6 +1,7 @@
 import type { Logger, Member } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
 import { A, B, C, H, L } from '../../support/constants.ts';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { HostCluster, leads } from '../../support/virtual/host-cluster.ts';
 import { LOSE } from '../../support/virtual/network.ts';
 import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.ts';
@@ -104,6 +105,7 @@ describe.each([
 
   test('is the voter that led least recently if a job has failed', async () => {
     const { cluster, elector, successor } = await start(create());
+    giveJobs([LEADER, PREFERRED, BACKUP].map(elector));
     for (const [from, to] of [
       [LEADER, PREFERRED],
       [PREFERRED, LEADER],
@@ -121,6 +123,7 @@ describe.each([
   async function afterFailedJob(retry: boolean) {
     const setup = await start(create());
     const { cluster, elector } = setup;
+    giveJobs([LEADER, BACKUP].map(elector));
     const job = vi.fn().mockRejectedValueOnce(new Error('no database'));
     elector(PREFERRED)
       .whileLeader(job, { retry })

@@ -1,6 +1,7 @@
 import { type LeaderContext, RaftError, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
 import { A, B, C, H, L } from '../../support/constants.ts';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.ts';
 import { slowTest } from '../../support/sweeps.ts';
 import { HOLD } from '../../support/virtual/network.ts';
@@ -202,6 +203,7 @@ describe('a whileLeader() job', () => {
   test('runs again with a higher fencing token when its node is re-elected', async () => {
     const cluster = new NodeCluster([{ ip: A, priority: 9 }, B, C]);
     const { leader } = await cluster.elect();
+    giveJobs(cluster.peers.map(({ node }) => node));
     const job = new Job();
     void leader.node.whileLeader(job.run);
     await settle();
@@ -247,6 +249,7 @@ describe('a whileLeader() job', () => {
   test('that has returned does not run again until the node is re-elected', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
+    giveJobs(cluster.peers.map(({ node }) => node));
     const tokens: number[] = [];
     void leader.node.whileLeader(({ fencingToken }) => {
       tokens.push(fencingToken);

@@ -1,6 +1,7 @@
 import type { JobsReport } from 'raftbeat/dashboard';
 import { expect, test } from 'vitest';
 import { describeList, describeSchedule } from '../../../src/cli/schedules/format.ts';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { elected, type Instance } from '../../support/schedules/service.ts';
 
 const reportOn = ({ raft }: Instance, errors = true) =>
@@ -63,6 +64,7 @@ test('a node cannot read the registry without a leader', async () => {
 
 test('a follower says that the leader may lack the schedule, until the leader registers it', async () => {
   const service = await elected('nodes');
+  giveJobs(service.instances.map(({ raft }) => raft));
   const [follower] = service.followers;
   await service.add({}, undefined, [follower]).runTo(6);
   expect((await unreadableOn(follower))?.reason).toContain('may lack the schedule');

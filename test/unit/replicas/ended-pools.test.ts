@@ -35,6 +35,7 @@ describe('a replica whose schedules are all on ended pools', () => {
     const { world, script, worker } = await pair();
     add(script, onEndedPool());
     add(script, onEndedPool(), 'cleanup');
+    add(worker, new MemoryRecord());
     await world.run(TIMEOUT);
     expect(world.leader).toBe(worker);
     await world.run(5 * TIMEOUT);
@@ -46,11 +47,13 @@ describe('a replica whose schedules are all on ended pools', () => {
     const { world, script, worker } = await pair();
     add(script, onEndedPool());
     add(worker, onEndedPool());
-    world.start({ priority: 0 });
+    add(world.start({ priority: 0 }), new MemoryRecord());
+    world.start();
     await world.run(5 * TIMEOUT);
     expect(world.leader).toBe(script);
     expect(world.tokens).toHaveLength(1);
     const healthy = world.start();
+    add(healthy, new MemoryRecord());
     await world.run(TIMEOUT);
     expect(world.leader).toBe(healthy);
     expect(world.tokens).toHaveLength(2);
@@ -61,6 +64,7 @@ describe('a replica whose schedules are all on ended pools', () => {
     const controller = new AbortController();
     void script.replica.whileLeader(() => {}, { signal: controller.signal });
     add(script, onEndedPool());
+    add(worker, new MemoryRecord());
     await world.run(3 * TIMEOUT);
     expect(world.tokens).toHaveLength(1);
     expect(warningsOf(script)).toHaveLength(1);
@@ -82,6 +86,7 @@ describe('a replica whose schedules are all on ended pools', () => {
           .catch(() => {});
       await world.run(TIMEOUT / 2);
       const third = world.start();
+      add(third, new MemoryRecord());
       add(script, onEndedPool());
       await world.run(5 * TIMEOUT);
       expect(world.leader).toBe(third);
@@ -107,7 +112,7 @@ describe('a replica whose schedules are all on ended pools', () => {
     await world.run(3 * TIMEOUT);
     controller.abort();
     add(script, new MemoryRecord());
-    world.start();
+    add(world.start(), new MemoryRecord());
     await world.run(3 * TIMEOUT);
     expect(world.tokens).toHaveLength(1);
   });
@@ -141,14 +146,14 @@ const onThrowingPool = (): SharedRecord => {
 };
 
 test.each<[string, () => SharedRecord[]]>([
-  ['no schedules', () => []],
   ['a pool that is still waiting for a query', () => [onPool({ ended: false })]],
   ['an ended pool and a working record', () => [onEndedPool(), new MemoryRecord()]],
   ['a record that treats every key as a method', () => [withEveryMethod()]],
   ['a pool that throws when it is inspected', () => [onThrowingPool()]],
 ])('a replica with %s neither warns nor yields', async (_, records) => {
-  const { world, script } = await pair();
+  const { world, script, worker } = await pair();
   for (const [at, record] of records().entries()) add(script, record, `report-${at}`);
+  add(worker, new MemoryRecord());
   await world.run(3 * TIMEOUT);
   expect(world.leader).toBe(script);
   expect(world.tokens).toHaveLength(1);

@@ -31,8 +31,8 @@ function setUp() {
     },
     hasSeveralFailingJobs: false,
     hasFailingPeer: false,
-    hasLiveJob: true,
     isSecondChoice: false,
+    shouldAvoidLeadership: false,
   };
   const options: LeaseOptions = {
     record,
@@ -41,7 +41,7 @@ function setUp() {
     clock: { now: () => state.now, wallNow: () => 0, setTimer, afterMail() {} },
     warn: ({ message }) => state.warnings.push(message),
     policy,
-    endedPools: { blockAllSchedules: false },
+    idlePolicy: { hasJobs: true, knowsOfJobs: true, isIdle: false, areSchedulesBlocked: () => false },
   };
   const lease = new RecordLease(options);
   /**

@@ -9,9 +9,11 @@ test.each([2, -1, 0.5, '0', false, null])('a replica rejects the priority %j', (
   );
 });
 
-test('only priority 0 keeps a replica from leading', () => {
-  const replicas = [0, 1, undefined].map((priority) => new ReplicaCluster().create({ priority }).replica);
-  expect(replicas.map((replica) => replica.internalHasPriority)).toEqual([false, true, true]);
+test.each([0, 1, undefined])('only priority 0 keeps a replica from leading (%s)', async (priority) => {
+  const world = new ReplicaCluster();
+  const { replica } = world.start({ priority });
+  await world.run(3 * TIMEOUT);
+  expect(replica.isLeader()).toBe(priority !== 0);
 });
 
 test('alone, a replica with priority 0 polls once per heartbeat, and elect() waits until the stop', async () => {
@@ -69,10 +71,11 @@ test('a replica with priority 0 does not request a turn from a leader whose job 
   // The first failure causes one handover, even without another replica. Wait until its cooldown has ended.
   await world.run(70 * TIMEOUT);
   const { term } = worker;
-  world.start({ priority: 0 });
+  void world.start({ priority: 0 }).replica.whileLeader(() => {});
   await world.run(70 * TIMEOUT);
   expect(worker.fencingToken).toBe(term);
   const other = world.start();
+  void other.replica.whileLeader(() => {});
   await world.run(70 * TIMEOUT);
   expect(other.replica.isLeader()).toBe(true);
 });

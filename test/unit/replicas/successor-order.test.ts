@@ -16,7 +16,7 @@ async function withOneAbleReplica(size: number, seed: number) {
   const able = cluster.start({ label: 'able' }).replica;
   await cluster.run(2 * TIMEOUT);
   for (let count = 1; count < size; count++) {
-    cluster.start();
+    cluster.start().replica.elect().catch(ignore);
     await cluster.run(cluster.random.next() * TIMEOUT);
   }
   void able.whileLeader(untilAborted);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { forbidUnhandledRejections } from '../../support/promises.ts';
 import { hang, iso, wallMs } from '../../support/schedules/schedule-cluster.ts';
 import { EVERY_MINUTE, elected, FAILOVER_MS, KINDS } from '../../support/schedules/service.ts';
@@ -29,6 +30,7 @@ test.each(KINDS)(
   'on %s, a new expression reports its skipped runs if a restore shows a finished run as running',
   async (kind) => {
     const service = await elected(kind, { usesRecord: true });
+    giveJobs(service.instances.map(({ raft }) => raft));
     const { leader, followers, record } = service;
     const removal = new AbortController();
     await service.add({ signal: removal.signal }, () => leader.work(1_000), [leader]).runTo(10.5);

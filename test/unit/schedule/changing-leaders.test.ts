@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { L } from '../../support/constants.ts';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { kindsOr } from '../../support/schedules/kinds.ts';
 import { EVERY_MINUTE, elected } from '../../support/schedules/service.ts';
 import { LOSE } from '../../support/virtual/network.ts';
@@ -58,6 +59,7 @@ describe.each(kindsOr('groups'))('on %s,', (kind) => {
 
 test('a run that is still overdue under the next leader is reported again', async () => {
   const service = await elected('nodes', { usesRecord: true });
+  giveJobs(service.instances.map(({ raft }) => raft));
   const [watcher, next] = service.followers;
   void watcher.add();
   await service.runTo(18);

@@ -3,6 +3,7 @@ import type { SharedRecord } from 'raftbeat/replicas';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { L } from '../../support/constants.ts';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { forbidUnhandledRejections } from '../../support/promises.ts';
 import { fail, hang, iso } from '../../support/schedules/schedule-cluster.ts';
 import {
@@ -39,6 +40,7 @@ describe.each(SETUPS)('on $kind with usesRecord: $usesRecord, a former leader', 
    */
   async function withoutReplies(options: Partial<ScheduleOptions> = {}, job = (): unknown => undefined) {
     const service = await elected(kind, { usesRecord });
+    giveJobs(service.instances.map(({ raft }) => raft));
     const former = service.leader;
     void former.add({ ...EVERY_MINUTE, runLeaseMs: 0, ...options }, () => former.work(500).then(job));
     await service.runTo(40.49);
@@ -133,6 +135,7 @@ describe.each(KINDS)('on %s, if the record only reads, a former leader', (kind) 
   /** Only the leader has the schedule. Its claim for 40 s is stored, but the reply arrives after a handover. */
   async function unableToGiveBack() {
     const service = await elected(kind, { usesRecord: true });
+    giveJobs(service.instances.map(({ raft }) => raft));
     const former = service.leader;
     const done = former.add({ ...EVERY_MINUTE, runLeaseMs: 0 });
     await service.runTo(39);

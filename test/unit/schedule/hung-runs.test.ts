@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { A, B } from '../../support/constants.ts';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { forbidUnhandledRejections, gate } from '../../support/promises.ts';
 import { kindsOr } from '../../support/schedules/kinds.ts';
 import { hang, iso, ScheduleCluster } from '../../support/schedules/schedule-cluster.ts';
@@ -60,6 +61,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
 
     test('is reported by a follower if the next leader has not registered the schedule', async () => {
       const service = await elected(kind);
+      giveJobs(service.instances.map(({ raft }) => raft));
       const { leader } = service;
       void leader.add({ ...EVERY_MINUTE, runLeaseMs: 0 }, hang);
       await service.runTo(41);
@@ -96,6 +98,7 @@ describe('a former leader whose job still hangs', () => {
       handoverMs: 1_000,
     });
     const { leader } = await cluster.elect();
+    giveJobs(cluster.peers.map(({ node }) => node));
     void cluster.add({ runLeaseMs: 0 }, hang, [leader]);
     await cluster.runTo(11);
     return { cluster, leader };

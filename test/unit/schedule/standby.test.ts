@@ -1,6 +1,8 @@
 // For schedules, a switch must have the effect of stopping one stack and starting the other at that moment.
+
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { expect, test } from 'vitest';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { type Instance, Service } from '../../support/schedules/service.ts';
 import { sweep, sweepOr } from '../../support/sweeps.ts';
 
@@ -105,6 +107,7 @@ test('a leased run finishes on the replica that has begun to stand by', async ()
 test('a follower reports a schedule that the leader lacks only while it may lead', async () => {
   const service = emptyService();
   launch(service, 'blue', null, true);
+  giveJobs(service.instances.map(({ raft }) => raft));
   const [green] = launch(service, 'green', EARLY, false) as [Instance];
   await service.runTo(70);
   expect(green.status.nextRunAtMs).toBe(green.clock.wallNow() + 40_000);

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { A, B } from '../../support/constants.ts';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { forbidUnhandledRejections } from '../../support/promises.ts';
 import { kindsOr } from '../../support/schedules/kinds.ts';
 import { delay, fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.ts';
@@ -158,6 +159,7 @@ test('if the state is deleted while two expressions take turns, the runs that we
   ];
   const record = new ScheduleRecord().edit({ definitions, cursorMs: wallMs(-40) });
   const service = await elected('nodes', { usesRecord: true, record });
+  giveJobs(service.instances.map(({ raft }) => raft));
   await service.add({}, undefined, service.followers).runTo(6);
   await service.eraseState();
   await service.runTo(8);

@@ -3,6 +3,7 @@ import type { SharedRecord } from 'raftbeat/replicas';
 import { cancelRun } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { L } from '../../support/constants.ts';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { forbidUnhandledRejections } from '../../support/promises.ts';
 import { fail, iso } from '../../support/schedules/schedule-cluster.ts';
 import {
@@ -307,6 +308,7 @@ test('in the registry, a claim that is committed after a later one has failed st
 
 test('in the registry, a claim that is announced before its write fails is given back after an outage', async () => {
   const service = await elected('nodes');
+  giveJobs(service.instances.map(({ raft }) => raft));
   const claimant = service.leader;
   const node = claimant.raft as RaftNode;
   await service.add({ ...EVERY_MINUTE, maxAttempts: 1 }, undefined, [claimant]).runTo(39);

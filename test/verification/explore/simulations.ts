@@ -12,6 +12,7 @@ import { CLUSTERS, RegistryRuns } from '../../support/schedules/registry-runs.ts
 import { KINDS, type Kind } from '../../support/schedules/service.ts';
 import { RecurringFaults } from '../../support/virtual/recurring-faults.ts';
 import { optionsOf, sharesOf } from '../simulation/arguments.ts';
+import { IdleMix } from '../simulation/idle-mix.ts';
 import { JobSimulation } from '../simulation/job-simulation.ts';
 import { type Simulations, serve } from './serve.ts';
 
@@ -22,6 +23,8 @@ serve({
   replicas: runChaos,
   'jobs/nodes': (seed) => checkJobs(nodeCluster(3), seed),
   'jobs/groups': (seed) => checkJobs(groupCluster(3), seed),
+  'idle/nodes': (seed) => new IdleMix('nodes', seed).check(),
+  'idle/replicas': (seed) => new IdleMix('replicas', seed).check(),
   'faulty-run': (seed) => new FaultyRun(seed).check(),
   ...onEachKind('operations', Operations),
   ...onEachKind('defaults', DefaultOperations),
