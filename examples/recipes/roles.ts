@@ -4,7 +4,7 @@
  *
  *     DATABASE_URL=postgres://localhost/billing node examples/recipes/roles.ts
  *
- * - Start a role only in the processes that register its jobs. Any other process could lead it, and run nothing.
+ * - Register all of a role's jobs in a process, or none. A process without any yields to one that has them.
  * - Store the highest fencing token per role. With one stored token, the highest would lock the other roles out.
  * - A job that changes its role has two leaders during that deploy. Remove a `whileLeader` job in one deploy, and
  *   add it in the next. Do not let a schedule keep its old `record`. Register it in both roles, and switch at a
