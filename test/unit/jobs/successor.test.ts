@@ -105,7 +105,7 @@ describe.each([
 
   test('is the voter that led least recently if a job has failed', async () => {
     const { cluster, elector, successor } = await start(create());
-    giveJobs([LEADER, PREFERRED, BACKUP].map(elector));
+    giveJobs([LEADER, PREFERRED, BACKUP].map((ip) => elector(ip)));
     for (const [from, to] of [
       [LEADER, PREFERRED],
       [PREFERRED, LEADER],
@@ -123,7 +123,7 @@ describe.each([
   async function afterFailedJob(retry: boolean) {
     const setup = await start(create());
     const { cluster, elector } = setup;
-    giveJobs([LEADER, BACKUP].map(elector));
+    giveJobs([LEADER, BACKUP].map((ip) => elector(ip)));
     const job = vi.fn().mockRejectedValueOnce(new Error('no database'));
     elector(PREFERRED)
       .whileLeader(job, { retry })

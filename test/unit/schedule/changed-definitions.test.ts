@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { A, B } from '../../support/constants.ts';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { forbidUnhandledRejections } from '../../support/promises.ts';
 import { kindsOr } from '../../support/schedules/kinds.ts';
 import {
@@ -20,6 +21,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
   describe('a new schedule', () => {
     slowTest('is reported as overdue if only the followers have registered the schedule', async () => {
       const service = await elected(kind);
+      giveJobs(service.instances.map(({ raft }) => raft));
       const { leader, followers } = service;
       service.add({ catchUp: 2 }, undefined, followers);
       await service.runTo(10 + FAILOVER_MS / 1_000);
@@ -43,6 +45,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
       'skips its first run with a warning if that run was due before the leader registered the schedule',
       async () => {
         const service = await elected(kind);
+        giveJobs(service.instances.map(({ raft }) => raft));
         const { leader, followers } = service;
         service.add(EVERY_MINUTE, undefined, [followers[0]]);
         await service.runTo(41);

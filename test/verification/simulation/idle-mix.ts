@@ -87,7 +87,9 @@ export class IdleMix {
     this.#roles.set(instance, 'web');
   }
 
-  async #disturb(target: Instance = this.#random.pick(this.#service.instances)): Promise<void> {
+  async #disturb(
+    target: Instance = this.#random.pick(this.#service.instances as [Instance, ...Instance[]]),
+  ): Promise<void> {
     const service = this.#service;
     const pause = (): Promise<void> => service.world.advance(this.#random.below(3 * L));
     const event = this.#random.pick(['deploy', 'crash', 'partition', 'resign', 'remove job'] as const);
