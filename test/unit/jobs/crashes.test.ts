@@ -3,6 +3,7 @@ import type { RaftGroup, RaftHost } from 'raftbeat/host';
 import type { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { L } from '../../support/constants.ts';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { forbidUnhandledRejections } from '../../support/promises.ts';
 import { hang } from '../../support/schedules/schedule-cluster.ts';
 import {
@@ -25,6 +26,7 @@ const heartbeatOf = ({ kind }: Service) => (kind === 'replicas' ? L / 5 : L / 4)
 async function withJob(kind: Kind, stepMs: number, options = {}) {
   const service = await elected(kind, options);
   const { leader } = service;
+  giveJobs(service.followers.map(({ raft }) => raft));
   void leader.raft.whileLeader(async ({ signal }) => {
     await new Promise((resolve) => signal.addEventListener('abort', resolve));
     await (stepMs === Infinity ? hang() : leader.work(stepMs));

@@ -2,6 +2,7 @@ import type { RaftNode } from 'raftbeat';
 import { controlSchedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { A, B, C } from '../../support/constants.ts';
+import { giveJobs } from '../../support/jobs/clusters.ts';
 import { forbidUnhandledRejections, gate } from '../../support/promises.ts';
 import { fail, hang, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.ts';
 import { elected, FAILOVER_MS, fault, KINDS } from '../../support/schedules/service.ts';
@@ -16,6 +17,7 @@ describe('when the leader has not registered a schedule, a follower', () => {
   async function onFollower(members = [A, B]) {
     const cluster = new ScheduleCluster(members, { registry: false, handoverMs: 1_000 });
     const { leader, followers } = await cluster.elect();
+    giveJobs(cluster.peers.map(({ node }) => node));
     const record = new ScheduleRecord();
     await cluster.runTo(1);
     void cluster.add({ record, runLeaseMs: 0 }, undefined, [followers[0]]);

@@ -14,6 +14,7 @@ import { RecurringFaults } from '../../support/virtual/recurring-faults.ts';
 import { optionsOf, sharesOf } from '../simulation/arguments.ts';
 import { IdleMix } from '../simulation/idle-mix.ts';
 import { JobSimulation } from '../simulation/job-simulation.ts';
+import { ListChanges } from '../simulation/list-changes.ts';
 import { type Simulations, serve } from './serve.ts';
 
 serve({
@@ -38,6 +39,7 @@ serve({
       (seed: number) => new RegistryRuns(cluster, seed).check(),
     ]),
   ),
+  lists: (seed) => new ListChanges(seed, { groups: seed % 3 }).check(),
   'recurring-faults': (seed) => new RecurringFaults(seed).check(),
 });
 

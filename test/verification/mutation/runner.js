@@ -31,7 +31,7 @@ const TESTS = {
     /^unit\/(schedule\/(?!cost|copies).*|observe\/(page-reruns|truthful-reports|unreadable-state))\.test\.ts$/,
   // The service account tests need the real API client, which the fake server of the other files replaces.
   replicas:
-    /^unit\/(replicas\/(?!kubernetes-service-account).*|jobs\/(every-elector|several-failing)|schedule\/(misused-records|start-jobs))\.test\.ts$/,
+    /^unit\/(replicas\/(?!kubernetes-service-account).*|jobs\/(every-elector|idle|several-failing)|schedule\/(misused-records|start-jobs))\.test\.ts$/,
   env: /^unit\/(env\/(?!(http|from-env)\.).*|transports\/required-authentication)\.test\.ts$/,
   nestjs: /^unit\/nestjs\/(?!missing-module).*\.test\.ts$/,
 };
