@@ -7,14 +7,12 @@ import type { LeaderLostEvent, MakeLeaderEvent, RaftEvents } from '../core/event
 import type { StoredState } from '../core/outputs.ts';
 import { notRunning } from '../runtime/errors.ts';
 import { DeployGate } from '../runtime/gate/gate.ts';
-import { findBusLink, type StartCallbacks } from '../runtime/health/bus-link.ts';
 import { HealthMonitor } from '../runtime/health/monitor.ts';
-import { monitorThreadPool } from '../runtime/health/thread-pool.ts';
 import { describeStopWait } from '../runtime/health/waits.ts';
 import { emptyStoreText, noMembersText, type RaftWarning } from '../runtime/health/warnings.ts';
 import { listJobs } from '../runtime/jobs/job-list.ts';
 import { ScheduleHost } from '../runtime/jobs/schedule-host.ts';
-import { closeAll, Lifecycle } from '../runtime/lifecycle.ts';
+import { Lifecycle } from '../runtime/lifecycle.ts';
 import { withSchedulesCommand } from '../runtime/operations/command.ts';
 import { MemberSurvey } from '../runtime/operations/member-survey.ts';
 import { createOperations, type Operations } from '../runtime/operations/operations.ts';
@@ -27,8 +25,7 @@ import { RejectionThrottle } from '../runtime/rejection-throttle.ts';
 import { Counters } from '../runtime/reporting/counters.ts';
 import { isHandled } from '../runtime/reporting/listeners.ts';
 import { Reporter } from '../runtime/reporting/reporter.ts';
-import { stopTransport } from '../runtime/stop-transport.ts';
-import { adoptVoters } from '../runtime/store/stored-voters.ts';
+import { Resources } from '../runtime/resources.ts';
 import { Waiters } from '../runtime/waiters.ts';
 import { GROUP_NAME, isGroupName } from '../wire/limits.ts';
 import type { HostMetrics } from '../wire/metrics-reply.ts';
@@ -109,11 +106,11 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   /** Stored states of groups that were not opened yet, or that this host has left. */
   #stored = new Map<string, StoredState>();
   #driver: HostDriver | null = null;
-  #stopPoolMonitor: () => void = () => {};
   #isStopping = false;
   #failure: RaftError | null = null;
   readonly #reporter: Reporter;
   readonly #lifecycle: Lifecycle;
+  readonly #resources: Resources<ReadonlyMap<string, StoredState>>;
   readonly #gate: DeployGate;
 
   /** @throws RaftError `BAD_OPTION` naming the invalid option */
@@ -151,6 +148,11 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       onEvent: (group, name, event) => this.#onGroupEvent(group, name, event),
       warn: (code, message) => this.emit('warning', { code, message }),
     };
+    this.#resources = new Resources(this.#options, this.#counters.store, {
+      warn: (warning) => this.emit('warning', warning),
+      emitError: (error) => this.emit('error', error),
+      failed: (error) => this.#failed(error),
+    });
     this.#gate = new DeployGate(this.#options);
   }
 
@@ -368,10 +370,10 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   async #start(): Promise<void> {
-    const { ip, store, transport } = this.#options;
+    const { ip, store, members } = this.#options;
     this.#failure = null;
     for (const group of this.#groups.values()) group.started();
-    this.#stored = await this.#counters.store.track('open', () => this.#openStore());
+    this.#stored = new Map(await this.#resources.openStore({ members, hasRegistry: false }));
     const isEmpty = this.#stored.size === 0;
     const promisedMs = [...this.#stored.values()].reduce((max, state) => Math.max(max, state.promisedMs), 0);
     const metrics = (): HostMetrics => this.metrics();
@@ -390,20 +392,14 @@ export class RaftHost extends Emitter<RaftHostEvents> {
         (request, from) => driver.receive(request, from),
         this.internalOperations,
       );
-      const callbacks: StartCallbacks = [
-        this.#gate.wrap(receive),
-        (error) => this.emit('error', error),
-        (warning) => this.emit('warning', warning),
-      ];
-      await transport.start(ip, ...callbacks);
-      const busLink = findBusLink(transport, callbacks);
+      const busLink = await this.#resources.startTransport(this.#gate.wrap(receive));
       if (!driver.isRunning) throw new RaftError('NOT_RUNNING', 'this host is not running');
       this.#gate.start(receive, driver.asSender(), busLink);
       driver.start(isEmpty);
       driver.monitor.start(promisedMs, busLink);
     } catch (error) {
       this.#end(driver);
-      await this.#close().catch(() => {});
+      await this.#resources.close().catch(() => {});
       throw error;
     }
     if (isEmpty) this.#reporter.logFirstWait(driver.monitor.startupWaitMs);
@@ -412,19 +408,6 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     for (const warning of this.#options.warnings) this.emit('warning', warning);
     if (this.#options.isMemberListMissing)
       this.emit('warning', { code: 'NO_MEMBERS', message: noMembersText(ip) });
-  }
-
-  async #openStore(): Promise<Map<string, StoredState>> {
-    const { ip, store, members } = this.#options;
-    this.#stopPoolMonitor = monitorThreadPool(this.#options, (warning) => this.emit('warning', warning));
-    try {
-      const opened = await store.open(ip, (error) => this.#failed(error));
-      await adoptVoters(store, { ip, members, hasRegistry: false });
-      return new Map(opened);
-    } catch (error) {
-      this.#stopPoolMonitor();
-      throw error;
-    }
   }
 
   #newMonitor(): HealthMonitor {
@@ -443,7 +426,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     // called.
     void this.#stopJobs();
     this.#gate.stop();
-    this.#watchStore();
+    this.#resources.onStopping();
     await started?.catch(() => {});
     // Stop the jobs again, because a `start()` that was still in progress may have started new jobs.
     await this.#stopJobs();
@@ -472,7 +455,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     for (const group of this.#groups.values()) group.stopped(error);
     for (const [group, departure] of this.#departures) this.#completeDeparture(group, departure);
     this.#isStopping = false;
-    await this.#close()
+    await this.#resources
+      .close()
       .finally(() => this.#groupHost.schedules.leasedRuns.drain())
       .finally(() => this.#reporter.flush());
   }
@@ -482,19 +466,6 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     if (this.#driver !== driver) return;
     this.#driver = null;
     for (const group of this.#groups.values()) group.detach(failure);
-  }
-
-  async #close(): Promise<void> {
-    this.#stopPoolMonitor();
-    const watch = this.#counters.store;
-    await closeAll(
-      () => stopTransport(this.#options, (warning) => this.emit('warning', warning)),
-      () => watch.track('close', () => this.#options.store.close()),
-    ).finally(() => watch.onClosed());
-  }
-
-  #watchStore(): void {
-    this.#counters.store.onStopping((message) => this.emit('warning', { code: 'STOP_DELAYED', message }));
   }
 
   #describeStopWait(): string {
@@ -509,7 +480,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => {
-      this.#watchStore();
+      this.#resources.onStopping();
       return this.#shutDown(error);
     });
     // A shutdown in progress may still be waiting for jobs, but nothing renews the leases any more.
