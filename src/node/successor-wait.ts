@@ -14,8 +14,8 @@ interface Wait {
 }
 
 /**
- * Gives the successor up to `requestTimeoutMs` to receive the leader's whole log. New writes are held meanwhile,
- * or the successor of a busy leader would never catch up.
+ * Gives the successor up to `requestTimeoutMs` to receive the leader's whole log, and a quorum the same time to commit
+ * the pending writes. New writes are held meanwhile, or the successor of a busy leader would never catch up.
  */
 export class SuccessorWait {
   readonly #mailbox: Mailbox;
@@ -36,7 +36,7 @@ export class SuccessorWait {
   post<T>(choice: SuccessorChoice, resign: Input<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const resignOrWait: Input<{ result: T } | null> = (core, now) => {
-        if (isSuccessorBehind(core, choice)) this.#begin(choice);
+        if (isSuccessorBehind(core, choice) || this.#hasUncommittedWrites) this.#begin(choice);
         if (this.#wait === null) return { result: resign(core, now) };
         this.#wait.resignations.push(() => this.#mailbox.deliver(resign, resolve, reject));
         // The next heartbeat may come too late, and with `sendBeatOnly` it would carry no data.
@@ -60,13 +60,23 @@ export class SuccessorWait {
     const isBehind = isSuccessorBehind(core, choice ?? {});
     // A leader hands over as soon as its removal is committed, so it is the commit that has to wait.
     if (choice === null && isProtocolLeader) this.#holdCommits(isBehind);
-    else if (!isBehind) this.#end();
+    else if (!isBehind && !this.#hasUncommittedWrites) this.#end();
   }
 
   /** Ends the current wait and prevents further ones, because the node has stopped or its process has crashed. */
   close(): void {
     this.#isClosed = true;
     this.#end();
+  }
+
+  /**
+   * With more than three voters, the successor can have a write that is not committed yet. A resignation would fail
+   * that write with `OUTCOME_UNKNOWN`.
+   */
+  get #hasUncommittedWrites(): boolean {
+    const { datums, peers } = this.#mailbox.core;
+    if (datums === null || !peers.isProtocolLeader || this.#calls.size === 0) return false;
+    return datums.last.seq > datums.base.seq;
   }
 
   #begin(choice: SuccessorChoice | null): void {
