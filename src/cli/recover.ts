@@ -19,8 +19,9 @@ With a registry, the recovered node becomes the only member, with a priority of 
 nodes with empty stores, and add them with \`raftbeat members\`.
 Without a registry, start it together with all the new members.
 
-Data held only by the lost nodes cannot be recovered. Fencing tokens continue from the current Unix time in
-milliseconds, except in groups unknown to this node, where they restart at 1.
+Data held only by the lost nodes cannot be recovered, including the results of scheduled runs that they had yet to
+record. The surviving node keeps its own. Fencing tokens continue from the current Unix time in milliseconds, except in
+groups unknown to this node, where they restart at 1.
 
   --json            print JSON
 

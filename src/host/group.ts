@@ -4,6 +4,7 @@ import type { RaftEvents } from '../core/events.ts';
 import type { PeerSnapshot, PeerState } from '../core/peer.ts';
 import type { Elector } from '../runtime/elector.ts';
 import type { JobOptions, JobRunner, LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.ts';
+import type { RunCalls } from '../runtime/jobs/run-calls.ts';
 import type { Scheduling } from '../runtime/jobs/schedule-host.ts';
 import type { LeaderView } from '../runtime/leader-view.ts';
 import { createOperations, type Operations } from '../runtime/operations/operations.ts';
@@ -20,6 +21,9 @@ export interface GroupBackend {
   /** Null while the host is stopped, and after it has left the group. */
   readonly driver: GroupDriver | null;
   readonly runner: JobRunner;
+  readonly runCalls: RunCalls;
+  /** The leader that the last `makeLeader` event named. */
+  readonly lastLeader: PeerSnapshot | null;
   readonly throttle: RejectionThrottle;
   scheduling(): Scheduling;
   instanceView(): InstanceView;
@@ -93,16 +97,23 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
 
   async waitForLeader(options: WaitOptions = {}): Promise<PeerSnapshot> {
     const signal = signalOf('waitForLeader', options);
-    return this.leader ?? this.#backend.throttle.run(() => this.#backend.runner.nextLeader(signal));
+    const backend = this.#backend;
+    const next = (): Promise<PeerSnapshot> => backend.runner.nextLeader(signal);
+    return this.leader ?? backend.throttle.run(() => backend.runCalls.leader(next, () => backend.lastLeader));
   }
 
   async whileLeader(job: (context: LeaderContext) => unknown, options: JobOptions = {}): Promise<void> {
-    return this.#backend.throttle.run(() => this.#backend.runner.whileLeader(job, options));
+    const { throttle, runCalls, runner } = this.#backend;
+    return throttle.run(() => runCalls.register(() => runner.whileLeader(job, options)));
   }
 
   async elect(options: WaitOptions = {}): Promise<LeaderContext> {
     const signal = signalOf('elect', options);
-    return this.#backend.throttle.run(() => this.#backend.runner.elect(signal));
+    const { throttle, runCalls, runner } = this.#backend;
+    return throttle.run(() => {
+      runCalls.rejectIfLate();
+      return runner.elect(signal);
+    });
   }
 
   /**

@@ -11,6 +11,7 @@ import { HealthMonitor } from '../runtime/health/monitor.ts';
 import { describeStopWait } from '../runtime/health/waits.ts';
 import { emptyStoreText, noMembersText, type RaftWarning } from '../runtime/health/warnings.ts';
 import { listJobs } from '../runtime/jobs/job-list.ts';
+import { waitsForRun } from '../runtime/jobs/run-calls.ts';
 import { ScheduleHost } from '../runtime/jobs/schedule-host.ts';
 import { Lifecycle } from '../runtime/lifecycle.ts';
 import { withSchedulesCommand } from '../runtime/operations/command.ts';
@@ -138,6 +139,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       scheduleLog: this.#reporter.scheduleLog,
       survey: new MemberSurvey(this.#options, () => this.metrics()),
       isStarted: () => this.#lifecycle.isStarted,
+      hasStopped: (group) => this.#lifecycle.hasStopped || this.#groups.get(group.name) !== group,
       pendingStart: (group) => {
         const rejoined = this.#rejoinIfLookedUp(group);
         return this.#lifecycle.pendingStart ?? rejoined;
@@ -214,6 +216,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    * @throws RaftError if the store or the transport fails to start; both are then left closed
    */
   start(): Promise<void> {
+    if (this.#lifecycle.isStopping && this.#groupHost.schedules.awaitsCaller)
+      return Promise.reject(waitsForRun());
     return this.#lifecycle.start(() => this.#start());
   }
 

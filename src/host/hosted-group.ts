@@ -1,10 +1,12 @@
 import type { RaftError } from '../core/errors.ts';
-import type { RaftEvents } from '../core/events.ts';
+import type { MakeLeaderEvent, RaftEvents } from '../core/events.ts';
+import type { PeerSnapshot } from '../core/peer.ts';
 import { CoreElection } from '../runtime/core-election.ts';
 import { notRunning } from '../runtime/errors.ts';
 import { describeHandover } from '../runtime/health/waits.ts';
 import { listJobs } from '../runtime/jobs/job-list.ts';
 import { type JobOwner, JobRunner, type JobRunnerOptions } from '../runtime/jobs/job-runner.ts';
+import { RunCalls } from '../runtime/jobs/run-calls.ts';
 import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.ts';
 import { LeaderView, type ViewOwner } from '../runtime/leader-view.ts';
 import type { MemberSurvey } from '../runtime/operations/member-survey.ts';
@@ -33,6 +35,8 @@ export interface GroupHost {
   readonly survey: MemberSurvey;
   readonly pendingStart: (group: HostedGroup) => Waiters<void> | null;
   readonly isStarted: () => boolean;
+  /** Whether the host has begun to stop, or has left the group. */
+  readonly hasStopped: (group: HostedGroup) => boolean;
   readonly onJobFault: (group: HostedGroup) => void;
   readonly peerHasFailedJob: (group: HostedGroup, ip: string) => boolean;
   readonly leave: (group: HostedGroup) => Promise<void>;
@@ -51,6 +55,7 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
   readonly bootstrap: boolean;
   readonly facade: RaftGroup;
   readonly view: LeaderView;
+  lastLeader: PeerSnapshot | null = null;
   readonly #host: GroupHost;
   #driver: GroupDriver | null = null;
   /**
@@ -90,10 +95,15 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
     return this.#jobs;
   }
 
+  get runCalls(): RunCalls {
+    const host = this.#host;
+    return new RunCalls(host.schedules, () => host.hasStopped(this));
+  }
+
   scheduling(): Scheduling {
     return {
       host: this.#host.schedules,
-      runTask: (signal, create) => this.runner.runTask(signal, create),
+      runTask: (signal, create) => this.runCalls.register(() => this.runner.runTask(signal, create)),
       generation: () => this.runner.generation,
       isStarted: this.#host.isStarted,
       log: this.#host.scheduleLog,
@@ -257,6 +267,7 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
   }
 
   emitEvent(name: keyof RaftEvents, event: unknown): void {
+    if (name === 'makeLeader') this.lastLeader = (event as MakeLeaderEvent).leader;
     (this.facade.emit as (name: string, event: unknown) => boolean).call(this.facade, name, event);
   }
 

@@ -1,21 +1,28 @@
 import type { ErrorReply } from '../core/errors.ts';
-import type { LeasedRuns } from '../runtime/jobs/leased-runs.ts';
+import type { ScheduleHost } from '../runtime/jobs/schedule-host.ts';
 import type { Receive } from '../runtime/transport.ts';
 import { decodePeerReply, decodeType } from '../wire/decode.ts';
 import type { NodeDriver } from './driver.ts';
 
 /**
- * Keeps the core of a stopped node running until its runs have stored their results in the registry (see "Run leases
- * in the registry" in protocol.md). The node runs no other job, but it must stay able to lead: it may be the only
+ * Keeps the core of a stopped node running while its runs may need the registry, for their results or their own
+ * calls (see "Run leases in the registry" in protocol.md). The node runs no other job, but it must stay able to lead: it may be the only
  * voter, or the only running one with the whole log.
  */
 export class WaitingNode {
-  readonly #runs: LeasedRuns;
+  readonly #host: ScheduleHost;
+  readonly #onLeader: () => void;
   #driver: NodeDriver | null = null;
   #cancelTimer: () => void = () => {};
 
-  constructor(runs: LeasedRuns) {
-    this.#runs = runs;
+  /** @param onLeader called when a peer says that it leads */
+  constructor(host: ScheduleHost, onLeader: () => void) {
+    this.#host = host;
+    this.#onLeader = onLeader;
+  }
+
+  get hasRuns(): boolean {
+    return !this.#host.registryRuns.isDrained || !this.#host.leasedRuns.isDrained;
   }
 
   get isWaiting(): boolean {
@@ -41,7 +48,10 @@ export class WaitingNode {
   async wait(driver: NodeDriver): Promise<void> {
     this.#driver = driver;
     this.#supervise(driver, 0);
-    const hasFinished = await this.#runs.drain();
+    const { leasedRuns, registryRuns } = this.#host;
+    // A run with a record survives a failure of the node, so that failure must end only the wait for it.
+    if (!leasedRuns.isDrained) void leasedRuns.drain().then(registryRuns.hold());
+    const hasFinished = await registryRuns.drain();
     this.#cancelTimer();
     if (hasFinished && driver.isLeader()) await handOver(driver);
     this.#driver = null;
@@ -55,7 +65,7 @@ export class WaitingNode {
     // A successor with a job fault may be waiting too, and would hand leadership straight back.
     const isSuitable = (ip: string): boolean => !election.peerHasFault(ip) || ledMs >= timing.leaderTimeoutMs;
     if (isLeader && election.liveSuccessors().some(isSuitable)) void handOver(driver);
-    if (driver.core.peers.leader === null) findLeader(driver);
+    if (driver.core.peers.leader === null) findLeader(driver, this.#onLeader);
     else driver.foundLeader = null;
     const next = (): void => this.#supervise(driver, isLeader ? ledMs + timing.heartbeatMs : 0);
     this.#cancelTimer = clock.setTimer(next, timing.heartbeatMs);
@@ -71,13 +81,15 @@ const STOPPING: ErrorReply = {
  * Asks the peers which of them leads. A stopping node may get no heartbeats although it can still send: it may have
  * been removed, or the application may have closed the server that it shares.
  */
-function findLeader(driver: NodeDriver): void {
+function findLeader(driver: NodeDriver, onLeader: () => void): void {
   for (const ip of driver.core.peers.otherVoters)
     driver
       .ask(ip, { type: 'peer' })
       .then(decodePeerReply)
       .then(({ state, term }) => {
-        if (state === 'LEADER' && term >= (driver.foundLeader?.term ?? 0)) driver.foundLeader = { ip, term };
+        if (state !== 'LEADER' || term < (driver.foundLeader?.term ?? 0)) return;
+        driver.foundLeader = { ip, term };
+        onLeader();
       })
       .catch(() => {}); // The run reports its own failures.
 }

@@ -29,6 +29,15 @@ export class Lifecycle {
     return this.#starting !== null;
   }
 
+  /** Whether a stop is in progress, or no start has been requested since the last one. */
+  get hasStopped(): boolean {
+    return this.isStopping || !this.isStarted;
+  }
+
+  get isStopping(): boolean {
+    return this.#stopping !== null;
+  }
+
   /**
    * Starts the node or host by running `work`, after any stop in progress has finished. If a start has
    * already been requested or completed, returns the promise of that start instead.

@@ -16,6 +16,7 @@ import { FailedRuns } from './reporting/failed-runs.ts';
 import { Reports } from './reporting/reports.ts';
 import type { OverdueMemory } from './reporting/suspicion.ts';
 import { AbandonedCalls } from './running/abandoned-calls.ts';
+import { KeptResult } from './running/kept-result.ts';
 import { type LeaseTerms, termsInRecord, termsInRegistry } from './running/lease-terms.ts';
 import { Pacer } from './running/pacer.ts';
 import { StartupRun } from './running/startup-run.ts';
@@ -42,6 +43,8 @@ export interface Shared {
    * The latest registration of each schedule name. An entry is removed when its `schedule` call has settled.
    */
   readonly registrations: Map<string, Registration>;
+  /** The registrations that a stop has ended, for as long as leased runs remain that may want to control them. */
+  readonly stopped: Map<string, Registration>;
   /**
    * For each schedule name, the only runner that may call the job. The runner can belong to an earlier
    * `schedule` call whose job has not ended.
@@ -100,6 +103,7 @@ export interface Registration extends ResolvedSchedule {
   readonly seen: SeenState;
   /** Shared with the `schedule` call that this one replaces, or a reload would strand a claim. */
   readonly inDoubt: WritesInDoubt;
+  readonly kept: KeptResult;
   /** Null without `firstRun: 'at-startup'`. */
   readonly startupRun: StartupRun | null;
   readonly reports: Reports;
@@ -136,7 +140,7 @@ export function register(
   const { host, generation, instance, log, registry, namePrefix = '' } = scheduling;
   const { clock, handoverMs, timing } = host.options;
   const name = namePrefix + options.name;
-  const previous = findRegistration(raft, options.name);
+  const previous = sharedByHost.get(host)?.registrations.get(name);
   if (previous?.generation === generation() && !previous.isOver() && previous.signal?.aborted !== true)
     throw new RaftError(
       'BAD_OPTION',
@@ -170,6 +174,7 @@ export function register(
     activation,
     seen: new SeenState(options.calendar, clock, failoverMs, activation),
     inDoubt: previous?.inDoubt ?? new WritesInDoubt(),
+    kept: new KeptResult(name, leaseTerms.keptResults),
     startupRun: options.runsAtStartup ? startupRunOf(shared, name, activation) : null,
     reports: new Reports(
       name,
@@ -200,7 +205,21 @@ export function checkTarget(raft: ScheduleTarget): void {
 
 export function findRegistration(raft: ScheduleTarget, name: string): Registration | undefined {
   const { host, namePrefix = '' } = raft.internalScheduling;
-  return sharedByHost.get(host)?.registrations.get(namePrefix + name);
+  const shared = sharedByHost.get(host);
+  return shared?.registrations.get(namePrefix + name) ?? shared?.stopped.get(namePrefix + name);
+}
+
+/** Removes a registration whose `schedule` call has settled, unless another has replaced it. */
+export function unregister(host: ScheduleHost, registration: Registration): void {
+  const { name, signal, shared } = registration;
+  if (shared.registrations.get(name) !== registration) return;
+  shared.registrations.delete(name);
+  host.schedules.delete(name);
+  const runs = [host.leasedRuns, host.registryRuns];
+  if (signal?.aborted === true || runs.every(({ isDrained }) => isDrained)) return;
+  if (shared.stopped.size === 0)
+    void Promise.all(runs.map((each) => each.drain())).then(() => shared.stopped.clear());
+  shared.stopped.set(name, registration);
 }
 
 /** Returns the length of the schedule's run lease, or undefined if it has none. */
@@ -268,6 +287,7 @@ export function sharedOf(host: ScheduleHost): Shared {
     registryWrites: new CallLimit(MAX_REGISTRY_WRITES),
     records: new WeakMap(),
     registrations: new Map(),
+    stopped: new Map(),
     runners: new Map(),
     abandonedCalls: new AbandonedCalls(),
     silences: new Map(),

@@ -4,7 +4,7 @@ import { findTwoDayFields } from './calendar/misreads.ts';
 import { controlSchedule, type ScheduleControl } from './control.ts';
 import { Hosted } from './hosted.ts';
 import type { ResolvedSchedule } from './options.ts';
-import { type Registration, register, type ScheduleTarget } from './registration.ts';
+import { type Registration, register, type ScheduleTarget, unregister } from './registration.ts';
 import { iso } from './reporting/reports.ts';
 import { Runner } from './running/runner.ts';
 
@@ -32,7 +32,7 @@ async function run(
   control: () => ScheduleControl,
   needsStart: boolean,
 ): Promise<void> {
-  const { name, shared, store, signal } = registration;
+  const { name, store, signal } = registration;
   const { host, runTask, namePrefix } = raft.internalScheduling;
   let runner: Runner | null = null;
   const fault = (): JobFault | null => runner?.fault() ?? runner?.runFault() ?? null;
@@ -46,10 +46,7 @@ async function run(
     });
   } finally {
     store.close();
-    if (shared.registrations.get(name) === registration) {
-      shared.registrations.delete(name);
-      host.schedules.delete(name);
-    }
+    unregister(host, registration);
   }
 }
 

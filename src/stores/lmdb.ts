@@ -18,6 +18,7 @@ import {
   type StoredData,
   type StoredDatum,
 } from '../core/registry/datum.ts';
+import type { StoredResults } from '../runtime/store/kept-results.ts';
 import { checkChanges, type OwnChanges } from '../runtime/store/registry-state.ts';
 import type { RaftStore, Stored } from '../runtime/store/store.ts';
 import { isVoters, type StoredVoters, type Voters } from '../runtime/store/stored-voters.ts';
@@ -25,6 +26,7 @@ import { checkFormat, corrupt, earlierWriteFailed, readFileOrNull, rm, syncDirec
 import { LockedPath } from './locked-path.ts';
 import { checkStorePath } from './paths.ts';
 import { FILE_MODE } from './permissions.ts';
+import { resultsFileOf } from './results-file.ts';
 import { checkOwner, isStoredState, stateOf } from './stored-state.ts';
 
 const FORMAT = 1;
@@ -89,7 +91,7 @@ export class LmdbStore implements RaftStore {
 
   /**
    * @param path the database file. `open` creates missing parent directories. The store also uses
-   *   `<path>-lock` and names starting with `<path>.lock`.
+   *   `<path>-lock` and names starting with `<path>.lock` or `<path>.results`.
    * @throws RaftError `BAD_OPTION` for an empty path, or outside development for a relative one
    */
   constructor(path: string) {
@@ -100,6 +102,11 @@ export class LmdbStore implements RaftStore {
   /** The absolute path of the database file. */
   get path(): string {
     return this.#locked.path;
+  }
+
+  /** @internal */
+  get internalResults(): StoredResults {
+    return resultsFileOf(this.#locked);
   }
 
   /** @internal */

@@ -6,7 +6,8 @@ import { forgetVoters } from '../runtime/store/stored-voters.ts';
  * Recovers a cluster that has permanently lost its quorum, using the store of the stopped node `ip`. With a
  * registry, `ip` becomes the only member, and you then add the other nodes. Without a registry, the
  * membership comes from the node's options. Data held only by the lost nodes is gone. Terms, fencing tokens
- * and timestamps continue from the wall-clock time, far above all earlier values.
+ * and timestamps continue from the wall-clock time, far above all earlier values. The results of scheduled runs that
+ * this node has yet to record stay in its store.
  *
  * All other nodes must be stopped, and must never restart with their old stores. Otherwise they could elect a
  * second leader.

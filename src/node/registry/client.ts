@@ -12,7 +12,8 @@ import { decodePeerReply } from '../../wire/decode.ts';
 import { MESSAGE_FRAME_BYTES } from '../../wire/limits.ts';
 import { isShort, tryParseJson } from '../../wire/parse-json.ts';
 import type { NodeDriver } from '../driver.ts';
-import { Forwarder, otherLeader } from './forwarder.ts';
+import { Forwarder, type OwnWrite, otherLeader } from './forwarder.ts';
+import { LeaderWait } from './leader-wait.ts';
 import { type Datum, toDatum } from './watchers.ts';
 
 /** The overhead of a forwarded read or removal, excluding its key. */
@@ -49,11 +50,16 @@ export interface Published {
 
 /** Routes writes and linearizable reads to the leader, which may be this node. Created on each start. */
 export class RegistryClient {
+  readonly leaderWait: LeaderWait;
   readonly #driver: NodeDriver;
   readonly #limits: RegistryLimits;
   readonly #forwarder: Forwarder;
+  readonly #isRun: () => boolean;
 
-  constructor(driver: NodeDriver, limits: RegistryLimits) {
+  /** @param isRun whether the caller is a scheduled run, whose calls wait for a leader */
+  constructor(driver: NodeDriver, limits: RegistryLimits, isRun: () => boolean) {
+    this.leaderWait = new LeaderWait(driver);
+    this.#isRun = isRun;
     this.#driver = driver;
     this.#limits = limits;
     this.#forwarder = new Forwarder(driver, limits.maxMessageSize);
@@ -71,7 +77,11 @@ export class RegistryClient {
     return timestamp !== null;
   }
 
-  async read(key: string): Promise<Datum | null> {
+  read(key: string): Promise<Datum | null> {
+    return this.#isRun() ? this.leaderWait.call('read', () => this.#read(key)) : this.#read(key);
+  }
+
+  async #read(key: string): Promise<Datum | null> {
     const leader = otherLeader(this.#driver);
     if (leader !== null) this.#checkForwardedKey(key);
     const { datum } =
@@ -116,7 +126,7 @@ export class RegistryClient {
     else await this.#forwarder.changeMembers(change, leader);
   }
 
-  async #write(key: string, value: string | null, options: WriteOptions): Promise<WriteReply> {
+  #write(key: string, value: string | null, options: WriteOptions): Promise<WriteReply> {
     checkUnknownOptions(value === null ? 'remove' : 'publish', options, ['ifTimestamp']);
     const { ifTimestamp } = options;
     if (ifTimestamp !== undefined && !(Number.isSafeInteger(ifTimestamp) && ifTimestamp >= 0)) {
@@ -124,8 +134,12 @@ export class RegistryClient {
       throw new RaftError('BAD_REQUEST', message);
     }
     const write = ifTimestamp === undefined ? { key, value } : { key, value, ifTimestamp };
+    return this.#isRun() ? this.leaderWait.call('write', () => this.#send(write)) : this.#send(write);
+  }
+
+  async #send(write: OwnWrite): Promise<WriteReply> {
     if (otherLeader(this.#driver) !== null) {
-      if (value === null) this.#checkForwardedKey(key);
+      if (write.value === null) this.#checkForwardedKey(write.key);
       return this.#forwarder.write(write);
     }
     const [reply] = await Promise.all(this.#driver.write([write]));

@@ -37,7 +37,7 @@ const NOT_WRITTEN: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
 
 type Leader = Pick<PeerSnapshot, 'ip' | 'term'>;
 
-type OwnWrite = Omit<ForwardedWrite, 'number'>;
+export type OwnWrite = Omit<ForwardedWrite, 'number'>;
 
 interface QueuedWrite {
   readonly write: OwnWrite;

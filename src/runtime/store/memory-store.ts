@@ -1,5 +1,6 @@
 import type { StoredState } from '../../core/outputs.ts';
 import type { DataChanges } from '../../core/registry/datum.ts';
+import type { Results, StoredResults } from './kept-results.ts';
 import { copyChanges, RegistryState } from './registry-state.ts';
 import type { RaftStore, Stored } from './store.ts';
 
@@ -11,6 +12,17 @@ export class MemoryStore implements RaftStore {
   readonly durable = false;
   #state: StoredState | null = null;
   #data: RegistryState | null = null;
+  #results: Results = [];
+
+  /** @internal */
+  get internalResults(): StoredResults {
+    return {
+      load: async () => this.#results,
+      replace: async (results) => {
+        this.#results = results;
+      },
+    };
+  }
 
   async open(): Promise<Stored | null> {
     if (this.#state === null) return null;

@@ -241,6 +241,17 @@ export class Attempt {
   /** Called when the stored state has the latest update, or has superseded it. */
   onSaved(): void {
     this.unsaved = null;
+    this.#options.schedule.kept.forget();
+  }
+
+  /**
+   * Keeps a leased result in the node's own store, unless this node leads. That cannot wait until `stop()` gives
+   * up, because the process may be killed by then.
+   */
+  keepResult(): void {
+    const { schedule, hooks } = this.#options;
+    const run = this.leasedResult;
+    if (run !== null && hooks.leadership() === null) schedule.kept.keep(run, this.#notes.wasAborted === true);
   }
 
   /** Aborts the signal if leadership has ended or, with a run lease, if the run lease has expired. */
@@ -424,6 +435,7 @@ export class Attempt {
 
   #record(run: Run): void {
     this.#run = this.unsaved = run;
+    this.keepResult();
     this.#options.onChange();
   }
 }

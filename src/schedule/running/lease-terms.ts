@@ -1,5 +1,6 @@
 import type { LeasedRuns } from '../../runtime/jobs/leased-runs.ts';
 import type { Scheduling } from '../../runtime/jobs/schedule-host.ts';
+import type { KeptResults } from '../../runtime/store/kept-results.ts';
 
 /** The few rules of a run lease that depend on where the schedule keeps its state. */
 export interface LeaseTerms {
@@ -13,6 +14,8 @@ export interface LeaseTerms {
   readonly stoppedSaveMs: number;
   /** Whether no other process can hold a run lease, so that there is nothing to wait for. */
   readonly isOnlyHolder: () => boolean;
+  /** Where a result can outlast a restart. */
+  readonly keptResults: KeptResults | undefined;
 }
 
 export function termsInRecord({ host }: Scheduling, runLeaseMs: number): LeaseTerms {
@@ -22,6 +25,7 @@ export function termsInRecord({ host }: Scheduling, runLeaseMs: number): LeaseTe
     reportsFailures: true,
     stoppedSaveMs: runLeaseMs,
     isOnlyHolder: () => false,
+    keptResults: undefined,
   };
 }
 
@@ -36,5 +40,6 @@ export function termsInRegistry({ host, registry }: Scheduling): LeaseTerms {
     stoppedSaveMs: 2 * leaderTimeoutMs,
     // A sole member has opened the holder's store, which the holder keeps locked until its run has ended.
     isOnlyHolder: () => registry?.hasBeenAlone() === true,
+    keptResults: registry?.keptResults,
   };
 }

@@ -144,6 +144,7 @@ export class Runner implements Task, ActiveRunner {
 
   update(): void {
     this.#attempt?.checkLeadership();
+    this.#attempt?.keepResult();
     this.#sleeper.wake();
   }
 
@@ -222,12 +223,14 @@ export class Runner implements Task, ActiveRunner {
   }
 
   /**
-   * Whether a write in doubt has taken effect, or a claim has yet to be given back. This work continues after the
-   * runner has given up, or the claim would count as a crash. It ends when the schedule does.
+   * Whether a write in doubt has taken effect, a claim has yet to be given back, or a result is left from before a
+   * restart. This work continues after the runner has given up, or the attempt would count as a crash. It ends when
+   * the schedule does.
    */
   get #hasLateWork(): boolean {
-    const { stored } = this.#schedule.inDoubt;
-    return !this.#isClosed && (stored !== null || this.#attempt?.unsaved?.result === 'pending');
+    const { inDoubt, kept } = this.#schedule;
+    const hasWork = inDoubt.stored !== null || this.#attempt?.unsaved?.result === 'pending' || kept.isPending;
+    return hasWork && !this.#isClosed;
   }
 
   /** Reports the runs that are waiting for the job of an earlier `schedule` call, which no longer reports them. */
@@ -345,20 +348,24 @@ export class Runner implements Task, ActiveRunner {
   /**
    * Records the progress of the attempt. An earlier write may have taken effect even though it failed. If
    * this instance has seen it in the state, this method handles that write as a success. Otherwise it stores
-   * any unsaved update or renewal. Returns false if there was nothing to do.
+   * any unsaved update, renewal or kept result. Returns false if there was nothing to do.
    */
   async #recordAttempt(state: State): Promise<boolean> {
     const attempt = this.#attempt;
-    const { stored } = this.#schedule.inDoubt;
+    const { inDoubt, kept } = this.#schedule;
+    const { stored } = inDoubt;
     if (stored !== null) {
       await this.#onWritten(stored, state.run?.attemptId !== stored.claim?.attemptId);
       return true;
     }
-    const next = attempt && (attempt.save(state) ?? attempt.renew(state));
+    const next =
+      attempt === null ? kept.save(state, this.#schedule) : (attempt.save(state) ?? attempt.renew(state));
     if (next === null && this.#schedule.seen.resetAtMs !== null) attempt?.onStateDeleted();
     if (next !== null) await this.#write(next);
-    else if (attempt?.isSettled === true) this.#attempt = null;
-    else attempt?.onSaved();
+    else {
+      attempt?.onSaved();
+      if (attempt?.isSettled === true) this.#attempt = null;
+    }
     return next !== null;
   }
 
@@ -525,14 +532,14 @@ export class Runner implements Task, ActiveRunner {
 
   /** Each failure of late work calls this method again, but only the first call reports the result. */
   #giveUp(cause: unknown): void {
-    const { inDoubt, reports, seen } = this.#schedule;
+    const { inDoubt, kept, reports, seen } = this.#schedule;
     const isRepeat = this.#hasGivenUp;
     this.#hasGivenUp = true;
     inDoubt.needsRead = false;
     this.#attempt?.announce(seen.state);
     // A claim that is in doubt, or was given back, has never called the job.
     const result = this.#attempt?.unsaved?.result ?? 'pending';
-    if (result !== 'pending' && !isRepeat) reports.outcomeNotRecorded(cause);
+    if (result !== 'pending' && !isRepeat) reports.outcomeNotRecorded(cause, kept.isDurable);
   }
 
   /**

@@ -4,11 +4,13 @@ import { dirname } from 'node:path';
 import type { RaftError } from '../../core/errors.ts';
 import type { StoredState } from '../../core/outputs.ts';
 import type { DataChanges } from '../../core/registry/datum.ts';
+import type { StoredResults } from '../../runtime/store/kept-results.ts';
 import { RegistryState } from '../../runtime/store/registry-state.ts';
 import type { RaftStore, Stored } from '../../runtime/store/store.ts';
 import type { StoredVoters, Voters } from '../../runtime/store/stored-voters.ts';
 import { LockedPath } from '../locked-path.ts';
 import { checkStorePath } from '../paths.ts';
+import { resultsFileOf } from '../results-file.ts';
 import { checkOwner, stateOf } from '../stored-state.ts';
 import { DataFiles, type DataOptions } from './data.ts';
 import {
@@ -69,8 +71,8 @@ export class FileStore implements RaftStore {
 
   /**
    * @param path the state file, not a directory or a symbolic link. `open` creates missing parent
-   *   directories. The store also uses `<path>.tmp` and names starting with `<path>.lock`, `<path>.tail.` or
-   *   `<path>.base.`. On Windows, a colon in a name becomes `%3A`.
+   *   directories. The store also uses `<path>.tmp` and names starting with `<path>.lock`, `<path>.tail.`,
+   *   `<path>.base.` or `<path>.results`. On Windows, a colon in a name becomes `%3A`.
    * @throws RaftError `BAD_OPTION` for an empty path or an invalid option, or outside development for a relative path
    */
   constructor(path: string, options: FileStoreOptions = {}) {
@@ -82,6 +84,11 @@ export class FileStore implements RaftStore {
   /** The absolute path of the state file. */
   get path(): string {
     return this.#locked.path;
+  }
+
+  /** @internal */
+  get internalResults(): StoredResults {
+    return resultsFileOf(this.#locked);
   }
 
   /** @internal */

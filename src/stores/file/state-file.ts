@@ -22,8 +22,19 @@ export interface Content extends StoredState {
 }
 
 export function encode(content: Content): string {
+  return frame(content);
+}
+
+/** Returns `content` as JSON, with a checksum. */
+export function frame(content: object): string {
   const text = JSON.stringify(content);
   return `{"checksum":"${sha256(text)}","content":${text}}\n`;
+}
+
+/** Returns the JSON inside the result of `frame`, or null if `text` is damaged. */
+export function unframe(text: string): string | null {
+  const [, checksum, payload] = LAYOUT.exec(text) ?? [];
+  return payload !== undefined && sha256(payload) === checksum ? payload : null;
 }
 
 /** @throws RaftError `STORE_CORRUPT`, `STORE_TOO_NEW` */
