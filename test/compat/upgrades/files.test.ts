@@ -104,6 +104,20 @@ describe('this version and the previous release', () => {
     for (const [at, stores] of [OLD, OLD, OLD, NEW, NEW, NEW, OLD, NEW].entries())
       expect(await use(stores, at + 1)).toEqual(upTo(at));
   });
+
+  test.each(['FileStore', 'LmdbStore'] as const)('share a %s that has kept results', async (name) => {
+    const path = join(directory, 'state');
+    const results = [['report', {}]] as const;
+    const store = new NEW[name](path);
+    await useData(store, 1);
+    await store.open(IP);
+    await store.internalResults.replace(results);
+    await store.close();
+    expect(await useData(new OLD[name](path), 2)).toEqual([1]);
+    await store.open(IP);
+    const kept = await store.internalResults.load().finally(() => store.close());
+    expect(kept).toEqual(results);
+  });
 });
 
 /** Rewrites a file to claim a future format version. */

@@ -178,7 +178,7 @@ export class VirtualCluster {
     return new Proxy(store, {
       get: (target, name) => {
         const member = Reflect.get(target, name);
-        if (name === 'internalVoters' && member) return this.#watched(member);
+        if ((name === 'internalVoters' || name === 'internalResults') && member) return this.#watched(member);
         if (typeof member !== 'function') return member;
         return (...args: unknown[]) => {
           const result = member.apply(target, args);

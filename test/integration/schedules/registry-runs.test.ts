@@ -1,7 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { RaftNode } from '../../../src/node/node.ts';
+import { LeaderWait } from '../../../src/node/registry/leader-wait.ts';
 import { WaitingNode } from '../../../src/node/waiting-node.ts';
 import { LeasedRuns } from '../../../src/runtime/jobs/leased-runs.ts';
+import { KeptResults } from '../../../src/runtime/store/kept-results.ts';
+import { KeptResult } from '../../../src/schedule/running/kept-result.ts';
 import { RunLease } from '../../../src/schedule/running/run-lease.ts';
 import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.ts';
 import { seedCount } from '../../support/brief.ts';
@@ -19,7 +22,7 @@ const SEEDS = Array.from(
 );
 
 describe.each(CLUSTERS)('in the registry of the cluster "%s",', (cluster) => {
-  test.each(SEEDS)('a deploy spares every run, and stop() always ends (seed %d)', (seed) =>
+  test.each(SEEDS)('no deploy or restart repeats a run, and stop() always ends (seed %d)', (seed) =>
     new RegistryRuns(cluster, seed).check(),
   );
 });
@@ -40,6 +43,13 @@ test.each([
   ],
   ['a crash waits for the run', /waits after a crash/, wrong(LeasedRuns, 'onCrash', () => {})],
   ['a result is never stored', /is stuck/, wrong(LeasedRuns, 'hold', (right) => right() && (() => {}))],
+  ['a result is not kept', /a restart (repeated|lost)/, wrong(KeptResults, 'keep', () => {})],
+  ['a kept result is not stored', /a restart (repeated|lost)/, wrong(KeptResult, 'isPending', () => false)],
+  [
+    "a run's calls do not wait for a leader",
+    /a deploy failed.*leader/,
+    wrong(LeaderWait, 'call', (_, _kind, send) => send()),
+  ],
   ['a holder does not renew', /a deploy aborted/, wrong(RunLease, 'needsRenewal', () => false)],
 ])('RegistryRuns detects this seeded bug: %s', async (_, violation, plant) => {
   const findFailure = async () => {

@@ -1,5 +1,5 @@
 import { checkVoters, type RaftNode } from 'raftbeat';
-import type { ScheduleOptions } from 'raftbeat/schedule';
+import { controlSchedule, type ScheduleOptions } from 'raftbeat/schedule';
 import { expect } from 'vitest';
 import { A, B, C, L } from '../constants.ts';
 import { START } from './schedule-cluster.ts';
@@ -20,6 +20,9 @@ const LONGEST_FAULT_MS = 15_000;
 /** What a stop needs besides the run: a handover, calls that time out, and the attempts to store the result. */
 const STOP_OVERHEAD_MS = HANDOVER_MS + 10 * L;
 
+/** How long a restart of all nodes lets each of them stop. A run may finish within that time, or be killed. */
+const KILL_TIMEOUTS_MS = [2 * L, 10 * L, 60_000];
+
 const FAULTS = ['stop', 'stop', 'stopAll', 'kill', 'crash', 'partition', 'loseReplies', 'pause'] as const;
 
 interface Call {
@@ -30,9 +33,10 @@ interface Call {
 }
 
 /**
- * Puts two schedules in the registry, a slow one and a frequent one, through rolling deploys and then through
- * faults. Throughout, a stopping node must run no job, every `stop()` must end, and two calls of one schedule may
- * overlap only if one is aborted. With a run lease, the deploys must neither repeat nor abort a run.
+ * Puts two schedules in the registry, a slow one and a frequent one, through rolling deploys, then through restarts of
+ * all nodes, and then through faults. Throughout, a stopping node must run no job, every `stop()` must end, and two
+ * calls of one schedule may overlap only if one is aborted. With a run lease, the deploys must neither repeat, abort nor
+ * fail a run, and the restarts must neither repeat a run that has finished nor count it as lost.
  */
 export class RegistryRuns {
   readonly #cluster: Cluster;
@@ -43,7 +47,11 @@ export class RegistryRuns {
   readonly #stopping = new Map<Instance, number>();
   readonly #timeline: string[] = [];
   readonly #violations: string[] = [];
-  #isDeploying = true;
+  /** The runs whose job has returned under its run lease, before the faults began. */
+  readonly #finished = new Set<string>();
+  #phase: 'deploys' | 'restarts' | 'faults' = 'deploys';
+  /** During a restart of all nodes, those that have exited. None starts again before the last has. */
+  #stopped: string[] | null = null;
 
   constructor(cluster: Cluster, seed: number) {
     this.#cluster = cluster;
@@ -62,7 +70,9 @@ export class RegistryRuns {
     await this.#advance(5_000);
     for (let step = 0; step < 5 && this.#violations.length === 0; step++) await this.#deployOne();
     this.#checkReports();
-    this.#isDeploying = false;
+    this.#phase = 'restarts';
+    for (let step = 0; step < 2 && this.#violations.length === 0; step++) await this.#restartAll();
+    this.#phase = 'faults';
     for (let step = 0; step < 5; step++) {
       await this.#advance(random.below(random.pick([100, 3_000, 20_000])));
       await this.#inject();
@@ -70,6 +80,10 @@ export class RegistryRuns {
     await this.#checkRecovery();
     const report = [this.#violations[0], JSON.stringify(this.#options), ...this.#timeline];
     expect(this.#violations, report.join('\n')).toEqual([]);
+  }
+
+  get #isDeploying(): boolean {
+    return this.#phase === 'deploys';
   }
 
   get #promisesOneCall(): boolean {
@@ -96,6 +110,28 @@ export class RegistryRuns {
         this.#violate('the gate ignores a waiting node');
     }
     await this.#untilAllRun();
+  }
+
+  /** Stops all nodes, at once or staggered, and starts each again after a boot that is shorter than a run lease. */
+  async #restartAll(): Promise<void> {
+    const service = this.#service;
+    const { random } = service;
+    await this.#advance(random.below(15_000));
+    const [gapMs, killMs] = [random.pick([0, 0, 100, 3_000]), random.pick(KILL_TIMEOUTS_MS)];
+    this.#log(`all nodes stop, up to ${gapMs} ms apart, with a kill timeout of ${killMs} ms`);
+    const rest = [...service.instances];
+    this.#stopped = [];
+    while (rest.length > 0) {
+      const [instance] = rest.splice(random.below(rest.length), 1) as [Instance];
+      this.#stop(instance);
+      service.world.host().setTimer(() => this.#replace(instance), killMs);
+      if (gapMs > 0) await this.#advance(random.below(gapMs));
+    }
+    await service.world.until(() => service.instances.length === 0, killMs + 1);
+    for (const ip of this.#stopped.splice(0)) this.#launchLater(ip, 12_000);
+    this.#stopped = null;
+    await this.#untilAllRun();
+    await this.#advance((this.#options.runLeaseMs ?? DEFAULT_RUN_LEASE_MS) + 10 * L);
   }
 
   async #inject(): Promise<void> {
@@ -187,9 +223,13 @@ export class RegistryRuns {
     this.#log(`${instance.ip} exits`);
     this.#stopping.delete(instance);
     service.kill(instance);
-    service.world
-      .host()
-      .setTimer(() => this.#register(service.launch(instance.ip)), service.random.below(3_000));
+    if (this.#stopped === null) this.#launchLater(instance.ip, 3_000);
+    else this.#stopped.push(instance.ip);
+  }
+
+  #launchLater(ip: string, longestMs: number): void {
+    const service = this.#service;
+    service.world.host().setTimer(() => this.#register(service.launch(ip)), service.random.below(longestMs));
   }
 
   async #untilAllRun(): Promise<void> {
@@ -220,10 +260,19 @@ export class RegistryRuns {
     void instance.add({ ...this.#options, cron: '*/20 * * * * *' }, this.#job('report', LONGEST_JOB_MS));
     void instance.add({ ...this.#options, name: 'poll', cron: '*/3 * * * * *' }, this.#job('poll', 2_000));
     void node.whileLeader(() => this.#checkRunning(instance, 'starts a job'));
+    for (const event of ['warning', 'error'] as const)
+      node.on(event, ({ message }) => this.#checkLoss(message));
     node.on(
       'makeLeader',
       () => node.metrics().isRunning || this.#violate(`${node.ip} emits events after its stop`),
     );
+  }
+
+  /** With `maxAttempts: 1`, a result that a restart has lost shows as a failure, not as a repeat. */
+  #checkLoss(message: string): void {
+    const [, name, time = ''] = /"(\w+)" \D+ the run for (\S+);.* has no recorded result/.exec(message) ?? [];
+    if (this.#phase !== 'faults' && this.#finished.has(`${name} for ${Date.parse(time) - START}`))
+      this.#violate(`a restart lost the result of a finished run: ${message}`);
   }
 
   #checkRunning(instance: Instance, what: string): void {
@@ -232,21 +281,51 @@ export class RegistryRuns {
 
   #job(name: string, longestMs: number): Job {
     return async ({ scheduledAt, attempt, signal }, instance) => {
-      const title = `attempt ${attempt} of ${name} for ${scheduledAt.getTime() - START} on ${instance.ip}`;
+      const run = `${name} for ${scheduledAt.getTime() - START}`;
+      const title = `attempt ${attempt} of ${run} on ${instance.ip}`;
       this.#log(`${title} starts`);
       this.#checkRunning(instance, `starts ${title}`);
       if (this.#running(name).some((other) => !other.signal.aborted)) this.#violate(`${title} overlaps`);
       if (this.#promisesOneCall && attempt > 1) this.#violate(`a deploy caused the repeat ${title}`);
+      if (this.#phase !== 'faults' && this.#finished.has(run))
+        this.#violate(`a restart repeated the finished run as ${title}`);
       const call = { name, instance, signal, hasEnded: false };
       this.#calls.push(call);
       try {
-        await instance.work(this.#service.random.below(longestMs), signal);
+        const { random } = this.#service;
+        const ms = random.below(longestMs);
+        // Two nodes have no quorum while one restarts, so they cannot promise that a registry call works.
+        if (this.#cluster !== 'two' && random.chance(0.4))
+          await this.#useRegistry(instance, name, ms, signal);
+        else await instance.work(ms, signal);
+        if (this.#options.runLeaseMs !== 0 && !signal.aborted) this.#finished.add(run);
+      } catch (error) {
+        if (this.#promisesOneCall && !signal.aborted) this.#violate(`a deploy failed ${title}: ${error}`);
+        throw error;
       } finally {
         call.hasEnded = true;
         this.#log(`${title} ends`);
         if (this.#promisesOneCall && signal.aborted) this.#violate(`a deploy aborted ${title}`);
       }
     };
+  }
+
+  /** Keeps a cursor for `ms`, and writes most often while its node stops. */
+  async #useRegistry(instance: Instance, name: string, ms: number, signal: AbortSignal): Promise<void> {
+    const { world, random } = this.#service;
+    const node = instance.process as RaftNode;
+    const key = `cursor/${name}`;
+    for (const endsAt = world.now + ms; world.now < endsAt;) {
+      const cursor = world.now;
+      if (random.chance(0.3)) await node.waitForLeader({ signal });
+      await Promise.all([node.publish(key, -1), node.publish(key, cursor)]);
+      const datum = await node.readDatum(key);
+      if (this.#promisesOneCall && datum?.value !== cursor)
+        this.#violate(`the writes of ${name} changed order`);
+      controlSchedule(node, name === 'poll' ? 'report' : 'poll');
+      const hasJustStopped = (): boolean => world.now < (this.#stopping.get(instance) ?? -Infinity) + 100;
+      await instance.work(random.below(hasJustStopped() ? 5 : 200), signal);
+    }
   }
 
   #violate(text: string): void {

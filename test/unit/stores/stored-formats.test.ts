@@ -1,12 +1,13 @@
 // Each store must return what the release that wrote its files read back from them.
 import { join } from 'node:path';
-import type { RaftStore } from 'raftbeat';
+import type { MemoryStore, RaftNode, RaftStore } from 'raftbeat';
 import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { LmdbStore } from 'raftbeat/lmdb';
 import { NacosDatumFiles } from 'raftbeat/nacos';
 import { expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.ts';
 import { A } from '../../support/constants.ts';
+import { elected } from '../../support/schedules/service.ts';
 import { copyFixture, fixturesOf, readFixture } from '../../support/stored-fixtures.ts';
 import { makeDirectory } from '../../support/temp-directory.ts';
 
@@ -45,6 +46,24 @@ test.each(['state', 'registry', 'readmitting', 'readmitted'].flatMap(fixturesOf)
 test.each(fixturesOf('lmdb'))('LmdbStore opens %s, and keeps its data after a save', (fixture) =>
   expectToOpen(fixture, LmdbStore),
 );
+
+test.each(fixturesOf('results'))('a node records the kept result of %s', async (fixture) => {
+  const { directory, stored } = await load<unknown>(fixture);
+  const store = new FileStore(join(directory, 'a'));
+  cleanups.push(() => store.close());
+  await store.open(A);
+  const results = await store.internalResults.load();
+  expect(results).toEqual(stored[A]);
+  const service = await elected('nodes');
+  const { state } = readFixture<{ readonly state: unknown }>(fixture);
+  await service.finish((service.leader.raft as RaftNode).publish('raftbeat/schedules/report', state));
+  const [{ ip }] = service.followers;
+  await service.stop(service.followers[0]);
+  await (service.stores.get(ip) as MemoryStore).internalResults.replace(results);
+  service.launch(ip);
+  await service.add({ cron: '@yearly' }).runTo(10);
+  expect(service.leader.status.lastRun).toMatchObject({ result: 'succeeded', attempt: 1 });
+});
 
 test.each(fixturesOf('groups'))(
   'FileGroupStore opens %s, and keeps its groups after a save',
