@@ -3,6 +3,7 @@ import type { ScheduleHost } from '../runtime/jobs/schedule-host.ts';
 import type { Receive } from '../runtime/transport.ts';
 import { decodePeerReply, decodeType } from '../wire/decode.ts';
 import type { NodeDriver } from './driver.ts';
+import type { LeaderWait } from './registry/leader-wait.ts';
 
 /**
  * Keeps the core of a stopped node running while its runs may need the registry, for their results or their own
@@ -11,14 +12,14 @@ import type { NodeDriver } from './driver.ts';
  */
 export class WaitingNode {
   readonly #host: ScheduleHost;
-  readonly #onLeader: () => void;
+  readonly #leaderWait: () => LeaderWait | undefined;
   #driver: NodeDriver | null = null;
   #cancelTimer: () => void = () => {};
 
-  /** @param onLeader called when a peer says that it leads */
-  constructor(host: ScheduleHost, onLeader: () => void) {
+  /** @param leaderWait returns undefined without a registry */
+  constructor(host: ScheduleHost, leaderWait: () => LeaderWait | undefined) {
     this.#host = host;
-    this.#onLeader = onLeader;
+    this.#leaderWait = leaderWait;
   }
 
   get hasRuns(): boolean {
@@ -57,6 +58,20 @@ export class WaitingNode {
     this.#driver = null;
   }
 
+  /**
+   * Call this after a handover, before the core stops. A run on a peer may have sent a write to this node just
+   * before it heard of the handover. Without a reply, that write would fail with `OUTCOME_UNKNOWN`.
+   */
+  async awaitSuccessor(): Promise<void> {
+    const { schedules, options } = this.#host;
+    const leaderWait = this.#leaderWait();
+    if (leaderWait === undefined || this.hasRuns) return;
+    if (!schedules.values().some((schedule) => schedule.status().lastRun?.result === 'running')) return;
+    const timeout = new AbortController();
+    const cancelTimer = options.clock.setTimer(() => timeout.abort(), options.timing.requestTimeoutMs);
+    await leaderWait.leader(timeout.signal).then(cancelTimer, cancelTimer);
+  }
+
   /** @param ledMs for how long the previous checks have found this node leading */
   #supervise(driver: NodeDriver, ledMs: number): void {
     const { clock, timing } = driver.options;
@@ -65,7 +80,7 @@ export class WaitingNode {
     // A successor with a job fault may be waiting too, and would hand leadership straight back.
     const isSuitable = (ip: string): boolean => !election.peerHasFault(ip) || ledMs >= timing.leaderTimeoutMs;
     if (isLeader && election.liveSuccessors().some(isSuitable)) void handOver(driver);
-    if (driver.core.peers.leader === null) findLeader(driver, this.#onLeader);
+    if (driver.core.peers.leader === null) findLeader(driver, () => this.#leaderWait()?.update());
     else driver.foundLeader = null;
     const next = (): void => this.#supervise(driver, isLeader ? ledMs + timing.heartbeatMs : 0);
     this.#cancelTimer = clock.setTimer(next, timing.heartbeatMs);

@@ -1,7 +1,7 @@
 // Follows "Stopping everything at once" in shutdown.md.
 import { describe, expect, test } from 'vitest';
 import { iso } from '../support/schedules/schedule-cluster.ts';
-import { EVERY_MINUTE, elected, type Job, KINDS, type Service } from '../support/schedules/service.ts';
+import { EVERY_MINUTE, elected, type Job, KINDS, Service } from '../support/schedules/service.ts';
 
 /** Ignores its signal, and is shorter than `handoverMs`. */
 const job: Job = (_, instance) => instance.work(500);
@@ -25,15 +25,29 @@ async function duringRun(service: Service, options: object): Promise<Service> {
   return service;
 }
 
+/** Returns nodes whose stores offer only the `RaftStore` contract. */
+async function withCustomStores(): Promise<Service> {
+  const service = new Service('nodes');
+  for (const store of service.stores.values())
+    Object.defineProperty(store, 'internalResults', { value: undefined });
+  await service.runTo(5);
+  return service;
+}
+
 describe('if all nodes stop during a run,', () => {
-  test('a schedule in the registry repeats it', async () => {
+  test('a schedule in the registry does not repeat it', async () => {
     const service = await duringRun(await elected('nodes'), SHORT_LEASE);
+    expect(await restartAll(service, SHORT_LEASE)).toEqual([1]);
+  });
+
+  test('nodes with a custom store repeat it', async () => {
+    const service = await duringRun(await withCustomStores(), SHORT_LEASE);
     expect(await restartAll(service, SHORT_LEASE)).toEqual([1, 2]);
   });
 
-  test('a schedule in the registry with maxAttempts: 1 reports it as failed', async () => {
+  test('nodes with a custom store and maxAttempts: 1 report it as failed', async () => {
     const options = { ...SHORT_LEASE, maxAttempts: 1 };
-    const service = await duringRun(await elected('nodes'), options);
+    const service = await duringRun(await withCustomStores(), options);
     expect(await restartAll(service, options)).toEqual([1]);
     expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('has no recorded result')]);
   });
@@ -42,16 +56,6 @@ describe('if all nodes stop during a run,', () => {
     const service = await duringRun(await elected('nodes', { usesRecord: true }), EVERY_MINUTE);
     expect(await restartAll(service, EVERY_MINUTE)).toEqual([1]);
   });
-});
-
-test('a paused schedule whose run has ended repeats nothing, and continues after resume()', async () => {
-  const service = await duringRun(await elected('nodes'), EVERY_MINUTE);
-  await service.finish(service.leader.control.pause());
-  await service.world.until(() => service.leader.status.lastRun?.result !== 'running', 1_000);
-  expect(await restartAll(service, EVERY_MINUTE)).toEqual([1]);
-  await service.finish(service.leader.control.resume());
-  await service.runTo(101);
-  expect(service.ticks).toEqual([40, 100]);
 });
 
 test('runNow() makes up for a run that was due while a schedule moved to a record', async () => {

@@ -1,7 +1,7 @@
 import type { KeptResults } from '../../runtime/store/kept-results.ts';
-import type { Registration } from '../registration.ts';
+import type { Calendar } from '../calendar/calendar.ts';
 import { withOutcome } from '../state/outcomes.ts';
-import { withRecent } from '../state/recent.ts';
+import { type HistoryMode, withRecent } from '../state/recent.ts';
 import { INITIAL, isState, type Run, type State } from '../state/state.ts';
 import type { Transition } from '../state/transition.ts';
 
@@ -9,6 +9,12 @@ import type { Transition } from '../state/transition.ts';
 interface Kept {
   readonly run: Run;
   readonly wasAborted: boolean;
+}
+
+interface Schedule {
+  readonly calendar: Calendar;
+  readonly currentHistoryMode: () => HistoryMode;
+  readonly instance: string;
 }
 
 const RESULTS: readonly unknown[] = ['succeeded', 'failed', 'timedOut', 'interrupted'];
@@ -46,7 +52,7 @@ export class KeptResult {
   }
 
   /** Returns the write that stores the result. If `state` has no use for it, forgets it and returns null. */
-  save(state: State, { calendar, currentHistoryMode, instance }: Registration): Transition | null {
+  save(state: State, { calendar, currentHistoryMode, instance }: Schedule): Transition | null {
     const kept = this.#value;
     // The time of a run is not enough to identify it: an old success would end an operator's rerun.
     if (isKept(kept) && kept.run.attemptId === state.run?.attemptId) {

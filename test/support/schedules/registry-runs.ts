@@ -21,7 +21,7 @@ const LONGEST_FAULT_MS = 15_000;
 const STOP_OVERHEAD_MS = HANDOVER_MS + 10 * L;
 
 /** How long a restart of all nodes lets each of them stop. A run may finish within that time, or be killed. */
-const KILL_TIMEOUTS_MS = [2 * L, 10 * L, 60_000];
+const KILL_TIMEOUTS_MS = [2 * L, 10 * L, 60_000] as const;
 
 const FAULTS = ['stop', 'stop', 'stopAll', 'kill', 'crash', 'partition', 'loseReplies', 'pause'] as const;
 

@@ -11,7 +11,12 @@ function follower() {
   const world = new World();
   const peers = { isApplicationLeader: false, leader: { ip: B, term: 1 } as object | null };
   const options = { clock: world.host(), timing: { leaderTimeoutMs: L } };
-  const wait = new LeaderWait({ isRunning: true, core: { peers }, foundLeader: null, options } as NodeDriver);
+  const wait = new LeaderWait({
+    isRunning: true,
+    core: { peers },
+    foundLeader: null,
+    options,
+  } as unknown as NodeDriver);
   const sent: number[] = [];
   const pending = new Map<number, PromiseWithResolvers<string>>();
   const outcomes = new Map<number, string>();

@@ -186,6 +186,24 @@ describe('the registry calls of a run', () => {
     expect(state.result).toEqual(IN_ORDER);
   });
 
+  test('work at every moment while the next leader stops too', async () => {
+    const outcomes = [];
+    for (let offsetMs = -2; offsetMs < 10; offsetMs += 0.5) {
+      const service = await elected('nodes');
+      const { node, state } = await running(service, async (instance, node) => {
+        await instance.work(1_000 + offsetMs);
+        return Promise.all([node.publish('cursor', 1), node.readDatum('other')]).then(() => 'done');
+      });
+      void node.stop();
+      await service.runTo(7.5);
+      const next = service.leader;
+      next.clock.setTimer(() => void next.process.stop(), 500);
+      await service.runTo(11);
+      outcomes.push(state.result);
+    }
+    expect(outcomes).toEqual(outcomes.map(() => 'done'));
+  });
+
   test('wait until a node that gets no heartbeats has found the leader', async () => {
     const service = await elected('nodes');
     const { node, state } = await running(service, async (instance, node) => {
