@@ -6,8 +6,8 @@ import type { NodeDriver } from './driver.ts';
 import type { LeaderWait } from './registry/leader-wait.ts';
 
 /**
- * Keeps the core of a stopped node running while its runs may need the registry, for their results or their own
- * calls (see "Run leases in the registry" in protocol.md). The node runs no other job, but it must stay able to lead: it may be the only
+ * Keeps the core of a stopped node running until its runs have stored their results in the registry (see "Run leases
+ * in the registry" in protocol.md). The node runs no other job, but it must stay able to lead: it may be the only
  * voter, or the only running one with the whole log.
  */
 export class WaitingNode {
@@ -20,10 +20,6 @@ export class WaitingNode {
   constructor(host: ScheduleHost, leaderWait: () => LeaderWait | undefined) {
     this.#host = host;
     this.#leaderWait = leaderWait;
-  }
-
-  get hasRuns(): boolean {
-    return !this.#host.registryRuns.isDrained || !this.#host.leasedRuns.isDrained;
   }
 
   get isWaiting(): boolean {
@@ -49,10 +45,7 @@ export class WaitingNode {
   async wait(driver: NodeDriver): Promise<void> {
     this.#driver = driver;
     this.#supervise(driver, 0);
-    const { leasedRuns, registryRuns } = this.#host;
-    // A run with a record survives a failure of the node, so that failure must end only the wait for it.
-    if (!leasedRuns.isDrained) void leasedRuns.drain().then(registryRuns.hold());
-    const hasFinished = await registryRuns.drain();
+    const hasFinished = await this.#host.registryRuns.drain();
     this.#cancelTimer();
     if (hasFinished && driver.isLeader()) await handOver(driver);
     this.#driver = null;
@@ -63,10 +56,10 @@ export class WaitingNode {
    * before it heard of the handover. Without a reply, that write would fail with `OUTCOME_UNKNOWN`.
    */
   async awaitSuccessor(): Promise<void> {
-    const { schedules, options } = this.#host;
+    const { schedules, options, registryRuns } = this.#host;
     const leaderWait = this.#leaderWait();
-    if (leaderWait === undefined || this.hasRuns) return;
-    if (!schedules.values().some((schedule) => schedule.status().lastRun?.result === 'running')) return;
+    if (leaderWait === undefined || !registryRuns.isDrained) return;
+    if (![...schedules.values()].some((schedule) => schedule.status().lastRun?.result === 'running')) return;
     const timeout = new AbortController();
     const cancelTimer = options.clock.setTimer(() => timeout.abort(), options.timing.requestTimeoutMs);
     await leaderWait.leader(timeout.signal).then(cancelTimer, cancelTimer);

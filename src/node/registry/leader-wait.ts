@@ -98,7 +98,7 @@ export class LeaderWait {
     if (call.refusal === undefined) return true;
     if (term <= call.refusal.term || this.#isOvertaken(call)) return false;
     // A later write that has no outcome yet may still overtake this one.
-    return !call.isWrite || !this.#sentWrites.values().some(({ number }) => number > call.number);
+    return !call.isWrite || ![...this.#sentWrites].some(({ number }) => number > call.number);
   }
 
   #isOvertaken({ isWrite, number }: Call): boolean {

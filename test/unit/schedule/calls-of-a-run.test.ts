@@ -1,6 +1,5 @@
 import type { Member, RaftNode } from 'raftbeat';
 import { cancelRun, controlSchedule, type ScheduleOptions } from 'raftbeat/schedule';
-import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
 import type { RaftGroup } from '../../../src/host/group.ts';
 import { A, B, C, L } from '../../support/constants.ts';
@@ -144,15 +143,6 @@ test('a waiting node names the leader even to a caller that has lost the context
   void node.stop();
   await service.runTo(8);
   expect(await node.waitForLeader()).toMatchObject({ ip: service.leader.ip });
-});
-
-test('a run with a record can use the registry while stop() waits', async () => {
-  const service = await elected('nodes');
-  const work = (instance: Instance, node: RaftNode) =>
-    instance.work(2_000).then(() => node.publish('cursor', 7));
-  const { node, state } = await running(service, work, { record: new MemoryRecord() });
-  await service.finish(node.stop());
-  expect(state.result).toMatchObject({ key: 'cursor' });
 });
 
 describe('the registry calls of a run', () => {

@@ -132,22 +132,12 @@ test('a timeout ends the wait, and is stored', async () => {
   expect(service.leader.status.lastRun?.result).toBe('timedOut');
 });
 
-test.each([
-  ['with', false, true],
-  ['without', true, false],
-])(
-  'a run in a record keeps the core running only for a registry (a node %s one)',
-  async (_, usesRecord, keepsCore) => {
-    const service = await elected('nodes', { usesRecord });
-    service.add({ ...YEARLY, record: new MemoryRecord() }, lasts(15_000));
-    const { process: node, control } = service.leader;
-    await service.finish(control.runNow());
-    await service.runTo(8);
-    void node.stop();
-    await service.runTo(9);
-    expect([service.network.serves(node.ip), node.metrics().leasedRuns]).toEqual([keepsCore, 1]);
-  },
-);
+test('a run in a record does not keep the core running', async () => {
+  const { service, node } = await running(THREE, lasts(15_000), { record: new MemoryRecord() });
+  void node.stop();
+  await service.runTo(7);
+  expect([service.network.serves(node.ip), node.metrics().leasedRuns]).toEqual([false, 1]);
+});
 
 test('the deploy gate fails while a node waits, and says why', async () => {
   const { service, node } = await running();
