@@ -1,8 +1,9 @@
 import type { ErrorReply } from '../core/errors.ts';
-import type { LeasedRuns } from '../runtime/jobs/leased-runs.ts';
+import type { ScheduleHost } from '../runtime/jobs/schedule-host.ts';
 import type { Receive } from '../runtime/transport.ts';
 import { decodePeerReply, decodeType } from '../wire/decode.ts';
 import type { NodeDriver } from './driver.ts';
+import type { LeaderWait } from './registry/leader-wait.ts';
 
 /**
  * Keeps the core of a stopped node running until its runs have stored their results in the registry (see "Run leases
@@ -10,12 +11,15 @@ import type { NodeDriver } from './driver.ts';
  * voter, or the only running one with the whole log.
  */
 export class WaitingNode {
-  readonly #runs: LeasedRuns;
+  readonly #host: ScheduleHost;
+  readonly #leaderWait: () => LeaderWait | undefined;
   #driver: NodeDriver | null = null;
   #cancelTimer: () => void = () => {};
 
-  constructor(runs: LeasedRuns) {
-    this.#runs = runs;
+  /** @param leaderWait returns undefined without a registry */
+  constructor(host: ScheduleHost, leaderWait: () => LeaderWait | undefined) {
+    this.#host = host;
+    this.#leaderWait = leaderWait;
   }
 
   get isWaiting(): boolean {
@@ -41,10 +45,24 @@ export class WaitingNode {
   async wait(driver: NodeDriver): Promise<void> {
     this.#driver = driver;
     this.#supervise(driver, 0);
-    const hasFinished = await this.#runs.drain();
+    const hasFinished = await this.#host.registryRuns.drain();
     this.#cancelTimer();
     if (hasFinished && driver.isLeader()) await handOver(driver);
     this.#driver = null;
+  }
+
+  /**
+   * Call this after a handover, before the core stops. A run on a peer may have sent a write to this node just
+   * before it heard of the handover. Without a reply, that write would fail with `OUTCOME_UNKNOWN`.
+   */
+  async awaitSuccessor(): Promise<void> {
+    const { schedules, options, registryRuns } = this.#host;
+    const leaderWait = this.#leaderWait();
+    if (leaderWait === undefined || !registryRuns.isDrained) return;
+    if (![...schedules.values()].some((schedule) => schedule.status().lastRun?.result === 'running')) return;
+    const timeout = new AbortController();
+    const cancelTimer = options.clock.setTimer(() => timeout.abort(), options.timing.requestTimeoutMs);
+    await leaderWait.leader(timeout.signal).then(cancelTimer, cancelTimer);
   }
 
   /** @param ledMs for how long the previous checks have found this node leading */
@@ -55,7 +73,7 @@ export class WaitingNode {
     // A successor with a job fault may be waiting too, and would hand leadership straight back.
     const isSuitable = (ip: string): boolean => !election.peerHasFault(ip) || ledMs >= timing.leaderTimeoutMs;
     if (isLeader && election.liveSuccessors().some(isSuitable)) void handOver(driver);
-    if (driver.core.peers.leader === null) findLeader(driver);
+    if (driver.core.peers.leader === null) findLeader(driver, () => this.#leaderWait()?.update());
     else driver.foundLeader = null;
     const next = (): void => this.#supervise(driver, isLeader ? ledMs + timing.heartbeatMs : 0);
     this.#cancelTimer = clock.setTimer(next, timing.heartbeatMs);
@@ -71,13 +89,15 @@ const STOPPING: ErrorReply = {
  * Asks the peers which of them leads. A stopping node may get no heartbeats although it can still send: it may have
  * been removed, or the application may have closed the server that it shares.
  */
-function findLeader(driver: NodeDriver): void {
+function findLeader(driver: NodeDriver, onLeader: () => void): void {
   for (const ip of driver.core.peers.otherVoters)
     driver
       .ask(ip, { type: 'peer' })
       .then(decodePeerReply)
       .then(({ state, term }) => {
-        if (state === 'LEADER' && term >= (driver.foundLeader?.term ?? 0)) driver.foundLeader = { ip, term };
+        if (state !== 'LEADER' || term < (driver.foundLeader?.term ?? 0)) return;
+        driver.foundLeader = { ip, term };
+        onLeader();
       })
       .catch(() => {}); // The run reports its own failures.
 }
