@@ -59,6 +59,9 @@ export interface Elector {
    * `{ signal: AbortSignal.timeout(5_000) }`. Under `exactOptionalPropertyTypes`, pass a signal that may be
    * undefined as `{ ...(signal && { signal }) }`.
    *
+   * A scheduled run can call it while `stop()` waits for that run. A run with a `record` then gets the last
+   * leader that this process knew.
+   *
    * @throws RaftError `ABORTED` if `signal` is aborted, or `NOT_RUNNING` if the elector stops or the host
    *   leaves the group first
    */

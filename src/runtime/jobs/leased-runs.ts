@@ -48,6 +48,11 @@ export class LeasedRuns {
     return this.#running.awaited;
   }
 
+  /** See `RunningJobs.awaitsCaller`. */
+  get awaitsCaller(): boolean {
+    return this.#running.awaitsCaller;
+  }
+
   /** See `RunningJobs.hold`. */
   hold(subject?: string): () => void {
     return this.#running.hold(subject);

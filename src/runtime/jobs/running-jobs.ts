@@ -95,6 +95,11 @@ export class RunningJobs {
     return callersAmong(this.#running).length > 0;
   }
 
+  /** Whether `drain` would wait for the calling code. */
+  get awaitsCaller(): boolean {
+    return callersAmong(this.#running).some(isAwaited);
+  }
+
   /** Calls `work` synchronously and tracks it until it settles. */
   async run(work: () => unknown, isLeased: () => boolean = () => false, subject = 'a job'): Promise<void> {
     const invocation: Invocation = { subject, handoverCalls: 0, isLeased };

@@ -3,6 +3,7 @@ import type { UnreadableState } from '../../wire/schedules.ts';
 import type { RaftWarning } from '../health/warnings.ts';
 import type { ResolvedRuntimeOptions } from '../options/options.ts';
 import type { ScheduleLog } from '../reporting/reporter.ts';
+import type { KeptResults } from '../store/kept-results.ts';
 import { LeasedRuns } from './leased-runs.ts';
 import type { Task, TaskHooks } from './types.ts';
 
@@ -60,6 +61,11 @@ export class ScheduleHost {
     this.registryRuns = new LeasedRuns(options.clock);
   }
 
+  /** Whether the calling code is a leased run that a stop would wait for. */
+  get awaitsCaller(): boolean {
+    return this.registryRuns.awaitsCaller || this.leasedRuns.awaitsCaller;
+  }
+
   setStandby(isStandby: boolean): void {
     this.allowedSince = isStandby ? Infinity : this.options.clock.now();
   }
@@ -98,6 +104,7 @@ export interface Scheduling {
     readonly isOpen: () => boolean;
     /** Whether the node has been the cluster's only member ever since it started. */
     readonly hasBeenAlone: () => boolean;
+    readonly keptResults: KeptResults;
   };
   /**
    * The adapter for the database record that stores a replica's lease. Schedules cannot be stored in the same

@@ -346,8 +346,12 @@ export class Reports {
     this.#delay = null;
   }
 
-  outcomeNotRecorded(cause: unknown): void {
-    this.#stateError(`could not record its last attempt, which may be repeated: ${reasonOf(cause)}`, cause);
+  /** @param isKept whether the result is in the node's own store, and will outlast this process */
+  outcomeNotRecorded(cause: unknown, isKept: boolean = false): void {
+    const outlook = isKept
+      ? " in the registry. The result is kept in this node's store, and is recorded if the node restarts no more than runLeaseMs after the others. Cause"
+      : ', which may be repeated';
+    this.#stateError(`could not record its last attempt${outlook}: ${reasonOf(cause)}`, cause);
   }
 
   warn(code: RaftWarning['code'], text: string): void {
