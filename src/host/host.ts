@@ -375,7 +375,10 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     const { ip, store, members } = this.#options;
     this.#failure = null;
     for (const group of this.#groups.values()) group.started();
-    this.#stored = new Map(await this.#resources.openStore({ members, hasRegistry: false }));
+    this.#stored = await this.#resources.openStore(
+      { members, hasRegistry: false },
+      (opened) => new Map(opened),
+    );
     const isEmpty = this.#stored.size === 0;
     const promisedMs = [...this.#stored.values()].reduce((max, state) => Math.max(max, state.promisedMs), 0);
     const metrics = (): HostMetrics => this.metrics();

@@ -44,15 +44,22 @@ export class Resources<Loaded> {
     this.#owner = owner;
   }
 
-  /** Opens the store, and checks the members against its voters. If it throws, the store is closed. */
-  openStore(membership: Omit<Parameters<typeof adoptVoters>[1], 'ip'>): Promise<Loaded> {
+  /**
+   * Opens the store, and checks the members against its voters.
+   *
+   * @param read converts what the store has loaded. It may throw, because a custom store can return anything
+   */
+  openStore<T>(
+    membership: Omit<Parameters<typeof adoptVoters>[1], 'ip'>,
+    read: (loaded: Loaded) => T,
+  ): Promise<T> {
     const { ip, store } = this.#options;
     return this.#watch.track('open', async () => {
       this.#stopPoolMonitor = monitorThreadPool(this.#options, this.#owner.warn);
       try {
         const loaded = await store.open(ip, this.#owner.failed);
         await adoptVoters(store, { ip, ...membership });
-        return loaded;
+        return read(loaded);
       } catch (error) {
         this.#stopPoolMonitor();
         throw error;
