@@ -14,7 +14,8 @@ export function joinLoss(loss: Loss | undefined, added: Loss, calendar: Calendar
 export function lossAfterFailure(loss: Loss | undefined, run: Run, calendar: Calendar): Loss {
   const ms = run.scheduledAtMs;
   const added: Loss = { cause: 'failed', firstMs: ms, lastMs: ms, clearedFromMs: ms };
-  if (loss === undefined || (loss.firstMs === ms && loss.lastMs === ms)) return added;
+  if (loss === undefined || (loss.cause !== 'failed' && loss.firstMs === ms && loss.lastMs === ms))
+    return added;
   if (includesRun(rangesOf(loss), ms, calendar)) return loss;
   return run.isManual === true ? union(loss, added, calendar) : joinLoss(loss, added, calendar);
 }
@@ -23,7 +24,9 @@ export function lossAfterFailure(loss: Loss | undefined, run: Run, calendar: Cal
 export function lossAfterSuccess(loss: Loss, run: Run, calendar: Calendar): Loss | undefined {
   const ms = run.scheduledAtMs;
   const rest = withoutRun(rangesOf(loss), ms, calendar);
-  if (run.isManual === true) return ms > loss.lastMs ? undefined : withRanges(loss, rest);
+  // `lastMs` falls when the newest run is redone. Repeating that run again must not clear the older ones.
+  if (run.isManual === true)
+    return ms > Math.max(loss.lastMs, loss.clearedFromMs) ? undefined : withRanges(loss, rest);
   if (ms >= loss.clearedFromMs) return undefined;
   // The run was due before a skip, which must stay visible, or it has waited for an extra run that failed.
   if (loss.cause !== 'failed')

@@ -5,7 +5,7 @@ import { isCanceled, type Run, type State } from './state.ts';
 
 /**
  * Records the latest attempt. Also updates `loss` if the run has succeeded, or has failed for good. A canceled
- * run is neither retried nor lost.
+ * run is neither retried nor lost, and it makes up for no other, even if its job returns.
  */
 export function withRun(state: State, run: Run, calendar: Calendar): State {
   const { loss } = state;
@@ -14,7 +14,7 @@ export function withRun(state: State, run: Run, calendar: Calendar): State {
       ...state,
       run,
       lastSuccessAtMs: run.finishedAtMs,
-      loss: loss && lossAfterSuccess(loss, run, calendar),
+      loss: loss === undefined || isCanceled(state, run) ? loss : lossAfterSuccess(loss, run, calendar),
     };
   if (isCanceled(state, run)) return { ...state, run: withoutRetry(run) };
   if (run.result === 'running' || run.retryAtMs !== null) return { ...state, run };

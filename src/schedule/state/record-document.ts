@@ -60,9 +60,15 @@ export function fallbackDocument(
   const isSize = code === 'TOO_LARGE' || SIZE_ERROR.test(reason);
   if (!isEncoding && !isSize && (!isRepeated || code === 'TIMEOUT')) return null;
   const states = isSize ? rejected.states : withKnownCharacters(rejected.states, storedText);
-  const sizeLimit = code === 'TOO_LARGE' ? 0 : byteLength(storedText);
+  const sizeLimit = code === 'TOO_LARGE' ? nextSizeBelow(rejected) : byteLength(storedText);
   const document = encodeDocument(states, isEncoding && !isSize ? Infinity : sizeLimit);
   return document.text === rejected.text ? null : document;
+}
+
+/** Returns the size of `document` without its history, or 0 if it has none, which removes the other details too. */
+function nextSizeBelow({ text, states }: Document): number {
+  const shorter = documentOf(fitHistory(states, 0)).text;
+  return shorter === text ? 0 : byteLength(shorter);
 }
 
 /** Replaces the non-ASCII characters of the history and notes, except those that the record already holds. */

@@ -36,7 +36,7 @@ export interface StateStore {
 
 /**
  * Keeps a schedule's state under its own registry key. The history is left out if the registry is short of
- * space, and all details if it rejects the value for its size.
+ * space or rejects the value for its size, and the other details if that is not enough.
  */
 export function inRegistry(
   node: RaftNode,
@@ -79,12 +79,11 @@ export function inRegistry(
         ifTimestamp = 0;
         return;
       }
-      try {
-        ifTimestamp = await publish(isHalfFull() ? withEntries(state, []) : state);
-      } catch (error) {
-        if (errorField(error, 'code') !== 'TOO_LARGE') throw error;
-        ifTimestamp = await publish(withoutDetails(state));
-      }
+      const ifTooLarge = (smaller: () => State) => (error: unknown) =>
+        errorField(error, 'code') === 'TOO_LARGE' ? publish(smaller()) : Promise.reject(error);
+      ifTimestamp = await publish(isHalfFull() ? withEntries(state, []) : state)
+        .catch(ifTooLarge(() => withEntries(state, [])))
+        .catch(ifTooLarge(() => withoutDetails(state)));
     },
     close: () => void node.unlisten(key, onDatum),
   };

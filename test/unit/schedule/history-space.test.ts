@@ -120,6 +120,16 @@ test.each([
   expect(fallback && recentOf(fallback.states.get('0')).length).toBe(entries);
 });
 
+test('after TOO_LARGE, the ranges of lost runs go only if leaving out the history was not enough', () => {
+  const ranges = [10, 30].map((ms) => ({ firstMs: ms, lastMs: ms }));
+  const loss = { cause: 'failed', firstMs: 10, lastMs: 30, clearedFromMs: 30, ranges };
+  const full = encodeDocument(new Map([['0', { ...Object(statesOf(['ff']).get('0')), loss }]]));
+  const shrink = (rejected: typeof full) =>
+    fallbackDocument(rejected, new RaftError('TOO_LARGE', 'no'), '', false)!;
+  expect(shrink(full).text).toMatch(/^(?!.*"recent").*"ranges"/);
+  expect(shrink(shrink(full)).text).not.toContain('"ranges"');
+});
+
 test('a document fills its limit in bytes as far as it can, and has at most 32 KiB of history', async () => {
   const lists = fc.array(fc.stringMatching(/^[sfr]{0,11}$/), { maxLength: 12 });
   const property = fc.property(

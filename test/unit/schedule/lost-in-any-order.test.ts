@@ -29,10 +29,18 @@ function listed(runs: LostRuns | undefined): number[] {
 }
 
 /** The rule, on a plain set. */
-function apply(lost: Set<number>, second: number, succeeds: boolean, isManual: boolean): void {
-  if (!succeeds) lost.add(second);
-  else if (!isManual) for (const each of lost) each <= second && lost.delete(each);
-  else if (!lost.delete(second) && second > Math.max(...lost)) lost.clear();
+class Lost extends Set<number> {
+  /** The latest run that has been lost since the set was empty. */
+  #latest = -Infinity;
+
+  apply(second: number, succeeds: boolean, isManual: boolean): void {
+    if (this.size === 0) this.#latest = -Infinity;
+    if (!succeeds) {
+      this.add(second);
+      this.#latest = Math.max(this.#latest, second);
+    } else if (!isManual) for (const each of this) each <= second && this.delete(each);
+    else if (!this.delete(second) && second > this.#latest) this.clear();
+  }
 }
 
 function afterRun(state: State, second: number, succeeds: boolean, isManual = false): State {
@@ -52,7 +60,7 @@ test('the state lists exactly the lost runs, after any order of failures, extra 
     pick: fc.nat(),
   });
   const property = fc.property(fc.array(step, { maxLength: MAX_RANGES, size: 'max' }), (steps) => {
-    const lost = new Set<number>();
+    const lost = new Lost();
     const past = [0];
     let [state, tick] = [INITIAL, 0];
     for (const { kind, succeeds, pick } of steps) {
@@ -66,7 +74,7 @@ test('the state lists exactly the lost runs, after any order of failures, extra 
       const choices = { regular: [tick], extra: past.slice(-1), rerun: past, redo: [...lost] }[kind];
       const second = choices[pick % choices.length] ?? 0;
       const outcome = [second, succeeds || kind === 'redo', kind !== 'regular'] as const;
-      apply(lost, ...outcome);
+      lost.apply(...outcome);
       state = afterRun(state, ...outcome);
       expect(listed(state.loss)).toEqual(ascending(lost));
     }
@@ -77,12 +85,12 @@ test('the state lists exactly the lost runs, after any order of failures, extra 
 describe.each(KINDS)('on %s,', (kind) => {
   test.each(seeds(20))('every instance lists exactly the lost runs (seed %i)', async (seed) => {
     const random = new SimRandom(seed, 'operator');
-    const lost = new Set<number>();
+    const lost = new Lost();
     const service = await elected(kind, { seed });
     let isManual = false;
     service.add({ maxAttempts: 1 }, ({ scheduledAt }) => {
       const succeeds = random.below(isManual ? 2 : 5) === 0;
-      apply(lost, (scheduledAt.getTime() - START) / 1_000, succeeds, isManual);
+      lost.apply((scheduledAt.getTime() - START) / 1_000, succeeds, isManual);
       return succeeds || fail();
     });
     for (let tick = 10; tick <= 80; tick += 10) {
@@ -101,6 +109,22 @@ describe.each(KINDS)('on %s,', (kind) => {
     }
     expect(service.starts).toHaveLength(16);
   });
+});
+
+test('repeating the newest lost run twice clears no other', () => {
+  const failed = [10, 20, 30].reduce((state, second) => afterRun(state, second, false), INITIAL);
+  const redone = afterRun(failed, 30, true, true);
+  expect(listed(afterRun(redone, 30, true, true).loss)).toEqual([10, 20]);
+});
+
+test.each([
+  ['an extra run', 35],
+  ['a rerun', 20],
+])('%s that returns after a cancel clears no lost run', (_, second) => {
+  const failed = [10, 20, 30].reduce((state, each) => afterRun(state, each, false), INITIAL);
+  const run = storedRun(second, { result: 'succeeded', isManual: true });
+  const canceled = { ...failed, canceled: run.attemptId };
+  expect(listed(withRun(canceled, run, CALENDAR).loss)).toEqual([10, 20, 30]);
 });
 
 describe('skipped runs', () => {
