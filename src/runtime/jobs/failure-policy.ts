@@ -1,4 +1,4 @@
-import { JobFailover } from './job-failover.ts';
+import { hasOnlyIdlePeers, JobFailover } from './job-failover.ts';
 import type { JobFailures } from './job-failures.ts';
 import type { Election, JobOwner, JobRunnerOptions, LeaderContext, RunningAttempt } from './types.ts';
 
@@ -120,11 +120,12 @@ export class FailurePolicy {
 
   /**
    * Records that a job with `retry: false` has thrown, and returns whether to hand over. No cooldown applies, because
-   * the process is likely to exit when `whileLeader` rejects. For the same reason, even a peer without jobs will do.
+   * the process is likely to exit when `whileLeader` rejects.
    */
   onFinalFailure(): boolean {
     this.#failover.resetRepeats();
-    return this.#owner.election()?.canTransfer() === true;
+    const election = this.#owner.election();
+    return election?.canTransfer() === true && !hasOnlyIdlePeers(election);
   }
 
   /**

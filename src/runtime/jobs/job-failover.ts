@@ -42,6 +42,11 @@ function workersOf(election: Election, isCandidate = (_ip: string): boolean => t
   return election.liveSuccessors((ip) => !election.peerLacksJobs(ip) && isCandidate(ip));
 }
 
+/** Whether every live successor lacks jobs, and would therefore hand leadership straight back. */
+export function hasOnlyIdlePeers(election: Election): boolean {
+  return election.liveSuccessors().length > 0 && workersOf(election).length === 0;
+}
+
 /**
  * Decides when, and to whom, a leader with a failed job hands over. A node cannot tell whether the cause of a
  * failure is local, so leadership moves until every node has tried the job. After a job with `retry` has

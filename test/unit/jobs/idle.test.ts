@@ -231,11 +231,12 @@ describe('nodes', () => {
     expect(await service.electedWithin(5)).toEqual([other.ip]);
   });
 
-  test('after a failure with retry: false, a surviving node gets leadership back for its other job, and keeps it', async () => {
+  test('a worker that keeps registering a failing job with retry: false does not visit the idle nodes', async () => {
     const { service, worker } = await withWorker('nodes');
-    worker.raft.whileLeader(() => Promise.reject(new Error('broken')), { retry: false }).catch(() => {});
-    await service.electedWithin(1);
-    expect(await service.electedWithin(60)).toEqual([]);
+    for (let round = 0; round < 5; round++) {
+      worker.raft.whileLeader(() => Promise.reject(new Error('broken')), { retry: false }).catch(() => {});
+      expect(await service.electedWithin(3)).toEqual([]);
+    }
     expect([...service.running]).toEqual([worker]);
   });
 
