@@ -20,7 +20,7 @@ const IF_WIPED = `If this node belonged to that cluster and has lost its store, 
 export function unlistedLeaderText(ip: string, leader: string): string {
   return (
     `${ip} neither leads nor votes while it gets heartbeats from ${leader}, a leader that is not in its member list. ` +
-    `Give all members the same list, or, if ${leader} belongs to another cluster, remove ${ip} from that cluster's list`
+    `Give all members the same list, and stop ${leader} if you have removed it. If ${leader} belongs to another cluster, remove ${ip} from that cluster's list`
   );
 }
 

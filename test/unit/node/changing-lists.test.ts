@@ -8,7 +8,7 @@ const ALL = [A, B, C];
 
 const explanation = (ip: string): string =>
   `${ip} neither leads nor votes while it gets heartbeats from ${X}, a leader that is not in its member list. ` +
-  `Give all members the same list, or, if ${X} belongs to another cluster, remove ${ip} from that cluster's list`;
+  `Give all members the same list, and stop ${X} if you have removed it. If ${X} belongs to another cluster, remove ${ip} from that cluster's list`;
 
 describe.each(['node', 'group'] as const)('with a static member list, a %s', (kind) => {
   async function running(members: readonly string[]) {
