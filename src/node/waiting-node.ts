@@ -44,7 +44,7 @@ export class WaitingNode {
   /** Resolves when the runs have ended or been aborted, and the core may stop. */
   async wait(driver: NodeDriver): Promise<void> {
     this.#driver = driver;
-    this.#supervise(driver, 0);
+    this.#supervise(driver, 0, 0);
     const hasFinished = await this.#host.registryRuns.drain();
     this.#cancelTimer();
     if (hasFinished && driver.isLeader()) await handOver(driver);
@@ -65,17 +65,28 @@ export class WaitingNode {
     await leaderWait.leader(timeout.signal).then(cancelTimer, cancelTimer);
   }
 
-  /** @param ledMs for how long the previous checks have found this node leading */
-  #supervise(driver: NodeDriver, ledMs: number): void {
+  /**
+   * @param ledMs for how long the previous checks have found this node leading
+   * @param leaderlessMs for how long they have found no leader
+   */
+  #supervise(driver: NodeDriver, ledMs: number, leaderlessMs: number): void {
     const { clock, timing } = driver.options;
     const { election } = driver;
     const isLeader = driver.isLeader();
     // A successor with a job fault may be waiting too, and would hand leadership straight back.
     const isSuitable = (ip: string): boolean => !election.peerHasFault(ip) || ledMs >= timing.leaderTimeoutMs;
     if (isLeader && election.liveSuccessors().some(isSuitable)) void handOver(driver);
-    if (driver.core.peers.leader === null) findLeader(driver, () => this.#leaderWait()?.update());
+    const isLeaderless = driver.core.peers.leader === null;
+    if (isLeaderless) findLeader(driver, () => this.#leaderWait()?.update());
     else driver.foundLeader = null;
-    const next = (): void => this.#supervise(driver, isLeader ? ledMs + timing.heartbeatMs : 0);
+    // If all nodes are stopping, no leader will come, and the stop is waiting for the run.
+    if (isLeaderless && leaderlessMs >= timing.leaderTimeoutMs) this.#leaderWait()?.settleForLastLeader();
+    const next = (): void =>
+      this.#supervise(
+        driver,
+        isLeader ? ledMs + timing.heartbeatMs : 0,
+        isLeaderless ? leaderlessMs + timing.heartbeatMs : 0,
+      );
     this.#cancelTimer = clock.setTimer(next, timing.heartbeatMs);
   }
 }

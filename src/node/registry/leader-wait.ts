@@ -35,6 +35,7 @@ export class LeaderWait {
   #lastNumber = 0;
   /** The number of the latest write that may have taken effect. */
   #lastAccepted = 0;
+  #lastLeader: PeerSnapshot | null = null;
   #cancelTimer: () => void = () => {};
 
   constructor(driver: NodeDriver) {
@@ -57,9 +58,15 @@ export class LeaderWait {
     return this.#findLeader() ?? this.#leaderWaiters.next(signal);
   }
 
+  /** Ends the pending `leader` calls with the last leader. An error would fail the run, and repeat its work. */
+  settleForLastLeader(): void {
+    if (this.#lastLeader !== null) this.#leaderWaiters.resolveAll(this.#lastLeader);
+  }
+
   /** Must be called when there is a new leader, and when the core has stopped. */
   update(): void {
     const leader = this.#findLeader();
+    this.#lastLeader = leader ?? this.#lastLeader;
     if (leader !== null) this.#leaderWaiters.resolveAll(leader);
     else if (!this.#driver.isRunning) this.#leaderWaiters.rejectAll(notRunning('node'));
     this.#cancelTimer();

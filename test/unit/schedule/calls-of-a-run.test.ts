@@ -145,6 +145,17 @@ test('a waiting node names the leader even to a caller that has lost the context
   expect(await node.waitForLeader()).toMatchObject({ ip: service.leader.ip });
 });
 
+test('if all nodes stop, waitForLeader() returns the last leader after an election timeout, and the run ends', async () => {
+  const service = await elected('nodes');
+  const { state } = await running(service, async (instance) => {
+    await instance.work(3_000);
+    return instance.raft.waitForLeader();
+  });
+  for (const { process } of service.instances) void process.stop();
+  await service.runTo(12);
+  expect(state.result).toMatchObject({ state: 'LEADER' });
+});
+
 describe('the registry calls of a run', () => {
   /** Writes 1, 2, 3 and so on for two seconds, without waiting for the outcomes. */
   async function count(instance: Instance, node: RaftNode) {
