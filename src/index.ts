@@ -68,6 +68,7 @@ export { recoverCluster } from './stores/recover.ts';
 // ---- Health and metrics
 
 export { checkVoters, type VotersCheck } from './runtime/gate/check-voters.ts';
+export type { LostRuns, RunRange } from './wire/lost-runs.ts';
 export type {
   AttemptCounts,
   CommonMetrics,
