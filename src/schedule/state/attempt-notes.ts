@@ -13,13 +13,14 @@ export function notesOf({ run, notes }: State): KeptNotes | null {
 }
 
 /**
- * Updates the notes to match the current attempt. A plain success needs none, which keeps an idle record small.
+ * Updates the notes to match the current attempt. An attempt that has ended by itself needs none. In a record of
+ * hundreds of failing schedules, their notes would leave no room for any error.
  * @param own null unless this instance made that attempt
  */
 export function withNotes(state: State, own: KeptNotes | null): State {
   const { run } = state;
   const { instance, wasAborted = false } = own ?? notesOf(state) ?? {};
-  const isPlain = run === null || (run.result === 'succeeded' && !wasAborted && !isCanceled(state, run));
+  const isPlain = run === null || (run.result !== 'running' && !wasAborted && !isCanceled(state, run));
   if (isPlain || instance === undefined) return { ...state, notes: undefined };
   return { ...state, notes: { attemptId: run.attemptId, instance, ...(wasAborted && { wasAborted }) } };
 }

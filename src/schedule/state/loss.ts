@@ -24,9 +24,11 @@ export function lossAfterFailure(loss: Loss | undefined, run: Run, calendar: Cal
 export function lossAfterSuccess(loss: Loss, run: Run, calendar: Calendar): Loss | undefined {
   const ms = run.scheduledAtMs;
   const rest = withoutRun(rangesOf(loss), ms, calendar);
-  // `lastMs` falls when the newest run is redone. Repeating that run again must not clear the older ones.
-  if (run.isManual === true)
-    return ms > Math.max(loss.lastMs, loss.clearedFromMs) ? undefined : withRanges(loss, rest);
+  if (run.isManual === true) {
+    // `lastMs` falls when the newest run is redone. Repeating that run again must not clear the older ones.
+    const mayHaveBeenLost = ms <= loss.clearedFromMs && (loss.cause === 'failed' || calendar.isDue(ms));
+    return ms > loss.lastMs && !mayHaveBeenLost ? undefined : withRanges(loss, rest);
+  }
   if (ms >= loss.clearedFromMs) return undefined;
   // The run was due before a skip, which must stay visible, or it has waited for an extra run that failed.
   if (loss.cause !== 'failed')

@@ -8,7 +8,7 @@ import { attemptsOf } from '../../../src/schedule/state/recent.ts';
 import { encodeDocument, fallbackDocument } from '../../../src/schedule/state/record-document.ts';
 import { INITIAL, type State } from '../../../src/schedule/state/state.ts';
 import type { JobsReport } from '../../../src/wire/schedules.ts';
-import { fail, hang, iso, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import { hang, iso, wallMs } from '../../support/schedules/schedule-cluster.ts';
 import { elected, FAILOVER_MS, fault, type Instance, KINDS } from '../../support/schedules/service.ts';
 import { singleNode, storedRun } from '../../support/schedules/stored-state.ts';
 
@@ -27,14 +27,6 @@ describe.each(KINDS)('on %s,', (kind) => {
     await service.finish(cancelRun(follower.raft, 'report', new Date(wallMs(10))));
     expect(await line(14)).toContain(`canceling on ${ip}`);
     expect(await line(19)).toContain(`canceled on ${ip}`);
-  });
-
-  test('the fault of a follower without a history names the instance of a failure', async () => {
-    const service = (await elected(kind)).add({ history: 'none', maxAttempts: 1 }, fail);
-    await service.runTo(12);
-    expect(service.followers[0].faults).toMatchObject(
-      fault('failed', `Attempt 1 failed on ${service.leader.ip}`),
-    );
   });
 
   test("a follower's report shows a run that waits for a hung one when the leader's does", async () => {

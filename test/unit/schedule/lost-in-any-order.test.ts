@@ -113,8 +113,10 @@ describe.each(KINDS)('on %s,', (kind) => {
 
 test('repeating the newest lost run twice clears no other', () => {
   const failed = [10, 20, 30].reduce((state, second) => afterRun(state, second, false), INITIAL);
-  const redone = afterRun(failed, 30, true, true);
-  expect(listed(afterRun(redone, 30, true, true).loss)).toEqual([10, 20]);
+  for (const lost of [failed, afterSkip(INITIAL, 10, 30, 45)]) {
+    const redone = afterRun(lost, 30, true, true);
+    expect(listed(afterRun(redone, 30, true, true).loss)).toEqual([10, 20]);
+  }
 });
 
 test.each([
