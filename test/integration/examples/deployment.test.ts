@@ -18,7 +18,7 @@ function optionsOf(env: Record<string, string>, HOSTNAME: string) {
 test('the example service hands over leadership on SIGTERM, and exits with an error when its disk fails', async () => {
   const instances = await startInstances('deployment/service.ts', 3, { RAFTBEAT_SECRET });
   const first = await instanceThatPrints(instances, /running the job/);
-  for (const { run } of instances) await run.says(/makeLeader/);
+  for (const { run } of instances) await run.says(/is now the leader/);
   first.run.signal('SIGTERM');
   expect(await first.run.ends()).toBeNull();
   const second = await instanceThatPrints(

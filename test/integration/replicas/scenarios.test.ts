@@ -237,7 +237,7 @@ describe.skipIf(!(await hasPostgres()))('with replica processes on PostgreSQL', 
       await using first = start(a);
       await first.says(/sending invoices/);
       await using second = start(b);
-      await second.says(/makeLeader/);
+      await second.says(/is now the leader/);
       expect((await fetch(`http://${b}/ready`)).status).toBe(200);
       expect(await post()).toBe(`closed by http://${a}`);
       first.signal('SIGTERM');

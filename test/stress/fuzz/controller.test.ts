@@ -100,7 +100,14 @@ describe(`RaftController (seed ${FUZZ.seed})`, () => {
         if ('code' in reply) codes.add(reply.code);
         expect('code' in reply ? reply.code : '').not.toBe('INTERNAL');
         expect(JSON.stringify(reply).length).toBeLessThan(3_000);
-        // Only one rejection changes state: a node with an empty store remembers the sender's term, so that
+        // The heartbeat of an unlisted leader makes a node step down and stop voting, but never changes its term or vote.
+        const { type: kind, peer: from } = Object(raw);
+        if ('code' in reply && reply.code === 'UNKNOWN_PEER' && kind === 'beat' && from.state === 'LEADER') {
+          const { term, voteFor } = seen.answer;
+          expect(captureState()).toMatchObject({ answer: { term, voteFor }, isLeader: false });
+          return;
+        }
+        // One other rejection changes state: a node with an empty store remembers the sender's term, so that
         // fencing tokens keep rising.
         if ('code' in reply && reply.code === 'REJOINING') {
           const {
