@@ -121,11 +121,13 @@ export class FailurePolicy {
   /**
    * Records that a job with `retry: false` has thrown, and returns whether to hand over. No cooldown applies, because
    * the process is likely to exit when `whileLeader` rejects.
+   *
+   * @param hasOtherWork if so, a peer without jobs would interrupt that work, only to hand leadership back
    */
-  onFinalFailure(): boolean {
+  onFinalFailure(hasOtherWork: boolean): boolean {
     this.#failover.resetRepeats();
     const election = this.#owner.election();
-    return election?.canTransfer() === true && !hasOnlyIdlePeers(election);
+    return election?.canTransfer() === true && !(hasOtherWork && hasOnlyIdlePeers(election));
   }
 
   /**

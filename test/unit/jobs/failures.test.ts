@@ -41,7 +41,9 @@ describe('when a job throws on the leader', () => {
 
   test("the leader's other jobs end before a new leader takes over", async () => {
     const cluster = new NodeCluster();
-    const { leader } = await cluster.elect();
+    const { leader, followers } = await cluster.elect();
+    giveJobs(followers.map(({ node }) => node));
+    await cluster.advance(L);
     let working = true;
     void leader.node.whileLeader(async (context) => {
       await untilAborted(context);
