@@ -98,13 +98,12 @@ function install(workspace: Workspace, { code, files = {} }: Program): void {
       name,
       transformSync(text.replaceAll("'billing", `'${service}`), { loader: 'ts', tsconfigRaw }).code,
     );
-  for (const name of readdirSync(STAND_INS))
-    write(name.replace(/ts$/, 'js'), readFileSync(new URL(name, STAND_INS), 'utf8'));
+  for (const name of readdirSync(STAND_INS)) write(name, readFileSync(new URL(name, STAND_INS), 'utf8'));
   for (const [name, text] of Object.entries({ ...files, 'main.js': code }))
     write(
       name,
       text
-        .replaceAll(/'raftbeat\/(jobs|schedule|nestjs)'/g, "'./$1.js'")
+        .replaceAll(/'raftbeat\/(jobs|schedule|nestjs)'/g, "'./$1.ts'")
         .replaceAll(/inKubernetes\('[\w-]+'/g, '$&, { directory: process.env.ACCOUNT }'),
     );
   workspace.write('finish', '0');

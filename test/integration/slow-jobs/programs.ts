@@ -23,7 +23,7 @@ const example = (path: string) => ({ name: `examples/${path}`, code: read(`examp
 
 function withAddedSchedule(path: string, ending = '') {
   const { name, code } = example(path);
-  return { name, code: code.replace("'raftbeat/env'", "'./env.js'") + ending };
+  return { name, code: code.replace("'raftbeat/env'", "'./env.ts'") + ending };
 }
 
 /** Builds an application around one of the manual's configurations of the NestJS module. */
