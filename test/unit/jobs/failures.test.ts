@@ -41,8 +41,8 @@ describe('when a job throws on the leader', () => {
 
   test("the leader's other jobs end before a new leader takes over", async () => {
     const cluster = new NodeCluster();
-    const { leader, followers } = await cluster.elect();
-    giveJobs(followers.map(({ node }) => node));
+    const { leader } = await cluster.elect();
+    giveJobs(cluster.peers.map(({ node }) => node));
     await cluster.advance(L);
     let working = true;
     void leader.node.whileLeader(async (context) => {
