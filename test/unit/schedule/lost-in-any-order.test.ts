@@ -119,6 +119,21 @@ test('repeating the newest lost run twice clears no other', () => {
   }
 });
 
+test('a run that was redone clears nothing, even after the last lost run has failed again', () => {
+  const redone = afterRun(afterRun(afterRun(INITIAL, 10, false), 15, false, true), 15, true, true);
+  expect(listed(afterRun(afterRun(redone, 10, false, true), 15, true, true).loss)).toEqual([10]);
+});
+
+test('a regular run that waited for a failed extra run clears only the earlier runs', () => {
+  const { loss } = afterRun(afterRun(afterRun(INITIAL, 10, false), 25, false, true), 20, true);
+  expect(loss).toMatchObject({ cause: 'failed', ...range(25) });
+});
+
+test('a failed rerun joins the range that follows it', () => {
+  const { loss } = afterRun(afterRun(INITIAL, 20, false), 10, false, true);
+  expect(loss).toEqual({ cause: 'failed', ...range(10, 20), clearedFromMs: wallMs(20) });
+});
+
 test.each([
   ['an extra run', 35],
   ['a rerun', 20],
