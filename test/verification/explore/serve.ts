@@ -15,6 +15,8 @@ export function serve(simulations: Simulations): void {
   const port = parentPort!;
   port.on('message', async ({ name, seed }: Run) => {
     try {
+      // Start in a microtask, as a test does. Otherwise a simulation's first tick would precede its promises.
+      await setImmediate();
       await simulations[name]!(seed);
       // An unhandled rejection ends the worker. That must happen during the run that caused it.
       await setImmediate();
