@@ -32,7 +32,8 @@ test('a node created by fromEnv() aborts its job cleanly on stop(), and keeps it
 });
 
 test('a scheduled job fails over to another node under fake timers', async () => {
-  jest.useFakeTimers();
+  // The leader is isolated between two runs. During a run, the run lease would delay the failover.
+  jest.useFakeTimers({ now: new Date('2030-01-01T00:00:00.500Z') });
   const network = new MemoryNetwork();
   const members = ['a', 'b', 'c'];
   const runs = [];
