@@ -1,4 +1,4 @@
-// What the upgrade step says about a deploy during a run in the registry, in both directions.
+// A run in the registry finishes where it started, during an upgrade and during a rollback.
 import * as main from 'raftbeat';
 import * as schedules from 'raftbeat/schedule';
 import { expect, test } from 'vitest';
@@ -8,10 +8,9 @@ import { Network, TestTransport } from '../../support/virtual/network.ts';
 import { World } from '../../support/virtual/time.ts';
 
 test.each([
-  { holder: 'current', others: 'current', ends: ['finished'] },
-  { holder: 'previous', others: 'current', ends: ['aborted', 'finished'] },
-  { holder: 'current', others: 'previous', ends: ['aborted', 'finished'] },
-] as const)('a run on a $holder node that stops among $others nodes ends with $ends', async (row) => {
+  { holder: 'previous', others: 'current' },
+  { holder: 'current', others: 'previous' },
+] as const)('a run on a $holder node that stops among $others nodes finishes once', async (row) => {
   using previous = new Previous();
   const versions = {
     current: { ...main, ...schedules },
@@ -56,6 +55,6 @@ test.each([
   expect(nodes[0]?.isLeader()).toBe(true);
   await world.settle((nodes[0] as main.RaftNode).stop(), 30_000);
   await world.advance(90_000);
-  expect(ends).toEqual(row.ends);
+  expect(ends).toEqual(['finished']);
   expect(nodes[1]?.metrics().schedules?.[0]?.lastRun?.result).toBe('succeeded');
 });
