@@ -19,8 +19,8 @@ const LEASES = fixturesOf('lease').flatMap((fixture) =>
   ]),
 );
 
-test.each(LEASES)('a replica respects the %s lease of %s', async (state, _, value = '') => {
-  const { term, timeoutMs } = JSON.parse(value);
+test.each(LEASES)('a replica respects the %s lease of %s', async (_name, _fixture, value = '') => {
+  const { state, term, timeoutMs } = JSON.parse(value);
   const world = new World();
   // The clock is behind the stored term and the timeout is shorter, so both can only come from the record.
   const raft = new Replica({
