@@ -25,10 +25,8 @@ function poll(): Promise<Reply<Report>> {
 async function pollWithAccess(): Promise<Reply<Report>> {
   accessDueAtMs = Infinity;
   const checked = get<Report>('json&page&access', ACCESS_TIMEOUT_MS).then((reply) => {
-    // An instance of an older release may leave the question open.
-    const isAnswered = reply.ok && (!reply.body.controls || reply.body.isViewOnly !== undefined);
-    accessDueAtMs = isAnswered ? performance.now() + ACCESS_INTERVAL_MS : 0;
-    if (isAnswered) isViewOnly = reply.body.isViewOnly ?? isViewOnly;
+    accessDueAtMs = reply.ok ? performance.now() + ACCESS_INTERVAL_MS : 0;
+    if (reply.ok) isViewOnly = reply.body.isViewOnly ?? isViewOnly;
     return reply;
   });
   const nextPollIsDue = new Promise<null>((resolve) => setTimeout(resolve, POLL_MS, null));

@@ -172,24 +172,6 @@ test.each([
   expect(check).toHaveBeenCalledOnce();
 });
 
-test('asks again if an instance of the last release does not say whether the user may act', async () => {
-  const service = (await start()).add();
-  await service.runTo(12);
-  const jobs = dashboard(service.leader.raft, { authorize: () => true, controls: true });
-  let isOld = true;
-  const page = await visit(
-    await listen((request, response) => {
-      if (isOld) request.url = request.url?.replace('&access', '');
-      jobs(request, response);
-    }),
-  );
-  await page.click('.toggle');
-  expect(await texts(page, '.details button')).toEqual([]);
-  isOld = false;
-  await until(page, '.details', 'Run now');
-  expect(await page.evaluate('performance.now()')).toBeLessThan(60_000);
-});
-
 test('does not call the return of a canceled job its last success', async () => {
   const service = (await start()).add(
     {},
