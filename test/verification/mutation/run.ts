@@ -83,8 +83,9 @@ async function runPart(part: Part): Promise<readonly MutantResult[]> {
       concurrency: 1,
       // A runner's memory grows with every test that it runs, until it spends most of its time collecting garbage.
       maxTestRunnerReuse: 100,
-      // The timeout is long, so that a mutant fails because of a test, and not because the machine is busy.
+      // The timeouts are long, so that a mutant fails because of a test, and not because the machine is busy.
       timeoutMS: 60_000,
+      dryRunTimeoutMinutes: 20,
       reporters: ['progress-append-only'],
       allowEmpty: false,
     });
