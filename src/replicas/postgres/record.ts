@@ -3,7 +3,6 @@ import { checkUnknownOptions } from '../../runtime/options/unknown-options.ts';
 import type { SharedRecord } from '../record.ts';
 import type { Pool, PostgresPool } from './driver.ts';
 import { MAX_NAME_LENGTH, Scope } from './scope.ts';
-import { LIST_ROWS } from './table.ts';
 
 /** Options of {@link inPostgres}. */
 export interface PostgresOptions {
@@ -24,10 +23,8 @@ const NOT_A_POOL =
   'and with Drizzle db.$client. With Knex or Prisma, create a pg.Pool with the same connection settings';
 
 const NO_SCHEMA =
-  "inPostgres requires the `schema` option. For a new service, pass a third argument such as { schema: 'public' }. " +
-  'If the service has run before, pass the schema that has its row, because another one would elect a second leader, and repeat or lose scheduled runs. ' +
-  'The lease and the schedules can be in different schemas; see "Finding the schema" in postgres.md. ' +
-  `As a role that can read every schema, list the rows with this query: ${LIST_ROWS}`;
+  "inPostgres requires the `schema` option: pass a third argument such as { schema: 'public' }. " +
+  'A service must keep its schema, because another one would elect a second leader, and repeat or lose scheduled runs';
 
 const scopes = new WeakMap<Pool, Scope>();
 

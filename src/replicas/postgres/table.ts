@@ -25,15 +25,6 @@ const CREATED_CONCURRENTLY = ['23505', '42P07', '42710'];
 const create = (table: string): string =>
   `CREATE TABLE IF NOT EXISTS ${table} (name text PRIMARY KEY, value text NOT NULL)`;
 
-/**
- * Lists the rows in every schema, for an operator to run. `age` counts the transactions since a row's last write.
- * `query_to_xml` is the only way for a single statement to read tables whose names it has just selected.
- */
-export const LIST_ROWS: string =
-  "SELECT schemaname, name, age FROM pg_tables, xmltable('//row' PASSING query_to_xml(" +
-  `format('SELECT name, age(xmin) FROM %I.${NAME}', schemaname), false, false, '') ` +
-  `COLUMNS name text, age int) WHERE tablename = '${NAME}' ORDER BY name, age`;
-
 /** Selects the value, or null if it has this SHA-256 digest. */
 const unlessDigestIs = (digest: string): string =>
   `CASE WHEN sha256(convert_to(value, 'UTF8')) = decode('${digest}', 'hex') THEN NULL ELSE value END AS value`;

@@ -1,8 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type pg from 'pg';
-import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
-import { readDocument } from '../../docs/documents.ts';
 import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.ts';
 import { hasPostgres } from '../../support/servers/postgres.ts';
 import { call, dedicated, newReplica, pooled, poolOn, schemas, sharedServer } from './support.ts';
@@ -56,25 +54,6 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL schema selection', () => {
         expect(await schemas(pool)).toEqual([schema]);
       },
     );
-  });
-
-  test('the query in the error lists the rows of every schema, the most recently written first', async () => {
-    const pool = newPool();
-    await pool.query('CREATE SCHEMA "My App"');
-    for (const [schema, name] of [
-      ['public', 'billing-schedules'],
-      ['My App', 'billing-schedules'],
-      ['public', `<it's & 名>`],
-    ] as const)
-      await pooled(pool, name, { schema }).swap(null, 'a', call());
-    const { message } = await (async () => inPostgres(pool, 'billing', undefined as never))().catch(Object);
-    const query = message.slice(message.indexOf('SELECT'));
-    expect((await pool.query(query)).rows).toMatchObject([
-      { schemaname: 'public', name: `<it's & 名>` },
-      { schemaname: 'My App', name: 'billing-schedules' },
-      { schemaname: 'public', name: 'billing-schedules' },
-    ]);
-    expect(readDocument('src/docs/postgres.md').text.replace(/\s+/g, ' ')).toContain(query);
   });
 
   test('a first start elects a leader although each login takes longer than a call', async () => {

@@ -222,12 +222,12 @@ describe('inPostgres', () => {
   });
 
   test.each([undefined, null, {}, { schema: undefined }, { shema: 'app' }, 'public'])(
-    'rejects the options %j, and says how to find the schema',
+    'rejects the options %j, and asks for the schema',
     (options) => {
       expect(() => inPostgres(new FakePool(), 'lease', options as never)).toThrow(
         expect.objectContaining({
           code: 'BAD_OPTION',
-          message: expect.stringMatching(/requires the `schema` option.*SELECT schemaname, name/),
+          message: expect.stringMatching(/requires the `schema` option.*must keep its schema/),
         }),
       );
     },

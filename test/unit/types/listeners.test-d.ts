@@ -63,7 +63,7 @@ test("overrides and test doubles may use eventemitter3's listener types", () => 
   >();
 });
 
-test("the changelog's remedies for the listener types compile", () => {
+test('an async listener and an interface that extends RaftNode compile', () => {
   node.on('leaderLost', async () => new Promise<void>((done) => queueMicrotask(() => done())));
   interface Extended extends RaftNode {
     readonly region: string;
