@@ -48,3 +48,11 @@ test('a process warning has the listener too', () => {
   expect(emit.mock.calls).toEqual([['text', { type: 'RaftWarning', code: 'UNKNOWN_OPTION' }]]);
   expect(stream.listenerCount('error')).toBe(1);
 });
+
+test('without a process, as in a browser, a process warning becomes a line', () => {
+  const warn = vi.spyOn(console, 'warn').mockReturnValue();
+  vi.stubGlobal('process', undefined);
+  emitProcessWarning('UNKNOWN_OPTION', 'text');
+  vi.unstubAllGlobals();
+  expect(warn.mock.calls).toEqual([['raftbeat: text']]);
+});

@@ -4,6 +4,7 @@ import {
   refusePlaceholders,
   secretMistake,
 } from '../../../src/runtime/options/secret-mistakes.ts';
+import { unexpandedIn } from '../../../src/runtime/options/unexpanded.ts';
 
 const SECRET = '3f9c1a7be2d84056';
 const HEADER = '# Ansible managed\n';
@@ -71,4 +72,8 @@ test('a placeholder anywhere in a list is refused, except in development', () =>
   expect(refuse).not.toThrow();
   vi.stubEnv('NODE_ENV', 'production');
   expect(refuse).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
+});
+
+test('a path in backticks is an unexpanded command', () => {
+  expect(unexpandedIn('`pwd`')).toBe('an unexpanded command');
 });
