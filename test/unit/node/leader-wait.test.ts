@@ -40,7 +40,7 @@ function follower() {
     peers.leader = term === null ? null : { ip: B, term };
     wait.update();
   };
-  return { world, sent, pending, outcomes, call, answer, elect };
+  return { world, wait, sent, pending, outcomes, call, answer, elect };
 }
 
 test.each([
@@ -163,4 +163,22 @@ test('whatever the order of the replies, writes take effect in order and at most
       calls,
     ]);
   }
+});
+
+test('a wait for the leader outlasts an update that finds none', async () => {
+  const { wait, elect } = follower();
+  elect(null);
+  const leader = wait.leader(undefined);
+  elect(null);
+  elect(2);
+  expect(await leader).toMatchObject({ ip: B, term: 2 });
+});
+
+test('a later read that is still unanswered does not hold back a rejected write', async () => {
+  const { sent, call, answer, elect } = follower();
+  call(1);
+  call(2, 'read');
+  await answer(1, 'NOT_LEADER');
+  elect(2);
+  expect(sent).toEqual([1, 2, 1]);
 });

@@ -219,3 +219,25 @@ test('after an hour, a node drops only the results of schedules that were not re
   await service.world.advance(2);
   expect(disk.results).toEqual([['report', {}]]);
 });
+
+test('a node that stops does not drop unclaimed results later', async () => {
+  const service = new Service('nodes');
+  const disk = new Disk();
+  disk.results = [['removed', {}]];
+  for (const instance of service.instances) service.kill(instance);
+  service.stores.set(A, disk);
+  const instance = service.launch(A);
+  await service.runTo(1);
+  await service.finish(instance.process.stop());
+  expect([instance.clock.timers, disk.results]).toEqual([0, [['removed', {}]]]);
+});
+
+test('a stored result that cannot be removed is not reported, because it can only end its own attempt', async () => {
+  const { service, disk, stopAll, startAll } = await running();
+  await stopAll();
+  disk.replace.mockRejectedValue(new Error('ENOSPC'));
+  startAll();
+  await service.runTo(30);
+  expect(disk.replace).toHaveBeenLastCalledWith([]);
+  expect(service.messages('RECORD_UNAVAILABLE').join()).not.toContain('ENOSPC');
+});
