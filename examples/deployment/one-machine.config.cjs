@@ -6,7 +6,7 @@
 // The jobs pause while their process restarts. They do not fail over, and a second machine would run them too.
 module.exports = {
   apps: [
-    // Your web server, which neither starts raftbeat nor runs jobs.
+    // Replace web.mjs with your web server, which neither starts raftbeat nor runs jobs.
     { name: 'web', script: 'web.mjs', exec_mode: 'cluster', instances: 2 },
     {
       name: 'jobs',
