@@ -30,7 +30,7 @@ const { values } = parseArgs({
     json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-database.json') },
   },
 });
-const RIVALS = ['pg-boss@12.40.0', 'graphile-worker@0.18.0'];
+const RIVALS = ['pg-boss@12.45.0', 'graphile-worker@0.18.1'];
 const RIVALS_DIRECTORY = fileURLToPath(new URL('rivals', import.meta.url));
 const SERVICE = fileURLToPath(new URL('database/service.mjs', import.meta.url));
 const WARM_UP_MS = 15_000;
