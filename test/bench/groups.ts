@@ -15,7 +15,7 @@ const { values } = parseArgs({
   options: {
     groups: { type: 'string', default: '10000' },
     seconds: { type: 'string', default: '20' },
-    // Node 24 shrinks the heap about 9 and 19 s after balancing, which is not an idle cost.
+    // Node shrinks the heap in the seconds after balancing, which is not an idle cost.
     settle: { type: 'string', default: '60' },
     jobs: { type: 'boolean', default: false },
     kills: { type: 'string', default: '3' },
