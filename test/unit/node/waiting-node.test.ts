@@ -84,7 +84,7 @@ test.each([
 test('a waiting node adds its job fault only to the replies to heartbeats', async () => {
   const { node, wait } = stopped(B);
   void wait();
-  const receive = node.wrap(async () => ({ term: 1 }));
+  const receive = node.wrap(async () => ({ term: 1 }) as never);
   const replies = await Promise.all(['beat', 'vote'].map((type) => receive({ type }, 'test')));
   expect(replies).toEqual([{ term: 1, jobFault: true }, { term: 1 }]);
 });
