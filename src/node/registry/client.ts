@@ -5,6 +5,8 @@ import type { RegistryLimits } from '../../core/registry/limits.ts';
 import type { MemberChange } from '../../core/registry/members.ts';
 import type { WriteReply } from '../../core/registry/messages.ts';
 import type { Revision } from '../../core/revision.ts';
+import type { LeasedRun } from '../../runtime/jobs/running-jobs.ts';
+import type { ScheduleHost } from '../../runtime/jobs/schedule-host.ts';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.ts';
 import { byteLength } from '../../wire/byte-length.ts';
 import { decodeReadReply, isUserKey, MAX_KEY_LENGTH, USER_KEY } from '../../wire/data.ts';
@@ -54,12 +56,11 @@ export class RegistryClient {
   readonly #driver: NodeDriver;
   readonly #limits: RegistryLimits;
   readonly #forwarder: Forwarder;
-  readonly #isRun: () => boolean;
+  readonly #schedules: ScheduleHost;
 
-  /** @param isRun whether the caller is a scheduled run, whose calls wait for a leader */
-  constructor(driver: NodeDriver, limits: RegistryLimits, isRun: () => boolean) {
+  constructor(driver: NodeDriver, limits: RegistryLimits, schedules: ScheduleHost) {
     this.leaderWait = new LeaderWait(driver);
-    this.#isRun = isRun;
+    this.#schedules = schedules;
     this.#driver = driver;
     this.#limits = limits;
     this.#forwarder = new Forwarder(driver, limits.maxMessageSize);
@@ -78,7 +79,13 @@ export class RegistryClient {
   }
 
   read(key: string): Promise<Datum | null> {
-    return this.#isRun() ? this.leaderWait.call('read', () => this.#read(key)) : this.#read(key);
+    return this.#call('read', () => this.#read(key));
+  }
+
+  /** Only the calls of a scheduled run that holds its run lease wait for a leader. */
+  #call<T>(kind: 'read' | 'write', send: (run?: LeasedRun) => Promise<T>): Promise<T> {
+    const run = this.#schedules.callingRun;
+    return run?.holdsLease() === true ? this.leaderWait.call(run, kind, () => send(run)) : send();
   }
 
   async #read(key: string): Promise<Datum | null> {
@@ -134,13 +141,13 @@ export class RegistryClient {
       throw new RaftError('BAD_REQUEST', message);
     }
     const write = ifTimestamp === undefined ? { key, value } : { key, value, ifTimestamp };
-    return this.#isRun() ? this.leaderWait.call('write', () => this.#send(write)) : this.#send(write);
+    return this.#call('write', (run) => this.#send(write, run));
   }
 
-  async #send(write: OwnWrite): Promise<WriteReply> {
+  async #send(write: OwnWrite, run: LeasedRun | undefined): Promise<WriteReply> {
     if (otherLeader(this.#driver) !== null) {
       if (write.value === null) this.#checkForwardedKey(write.key);
-      return this.#forwarder.write(write);
+      return this.#forwarder.write(write, run);
     }
     const [reply] = await Promise.all(this.#driver.write([write]));
     return reply as WriteReply;

@@ -6,6 +6,7 @@ import type { MemberChange } from '../../core/registry/members.ts';
 import type { ForwardedWrite, WriteReply } from '../../core/registry/messages.ts';
 import { MAX_QUOTED_KEY, noLeader } from '../../core/registry/writes.ts';
 import { notRunning } from '../../runtime/errors.ts';
+import type { LeasedRun } from '../../runtime/jobs/running-jobs.ts';
 import { decodeWriteReply, decodeWritesReply } from '../../wire/data.ts';
 import { MAX_FORWARDED, messageCapacity } from '../../wire/limits.ts';
 import { isReplayRejection } from '../../wire/phrases.ts';
@@ -41,6 +42,7 @@ export type OwnWrite = Omit<ForwardedWrite, 'number'>;
 
 interface QueuedWrite {
   readonly write: OwnWrite;
+  readonly run: LeasedRun | undefined;
   readonly resolve: (reply: WriteReply) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -74,17 +76,17 @@ export class Forwarder {
   }
 
   /**
-   * Forwards one write.
+   * Forwards one write. If it belongs to a `run`, it leaves the queue only while that run holds its run lease.
    * @throws RaftError `BUSY`, `NO_LEADER`, `NOT_RUNNING`, `OUTCOME_UNKNOWN`, or the error that the leader
    *   replied with
    */
-  write(write: OwnWrite): Promise<WriteReply> {
+  write(write: OwnWrite, run?: LeasedRun): Promise<WriteReply> {
     if (this.#waiting.length >= MAX_WAITING)
       return Promise.reject(
         new RaftError('BUSY', 'too many writes are waiting to be forwarded to the leader; try again later'),
       );
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ write, resolve, reject });
+      this.#waiting.push({ write, run, resolve, reject });
       // Flush in a microtask. One commit can resume many callers, and their next writes should go into one
       // batch.
       if (this.#waiting.length === 1) queueMicrotask(() => this.#flush());
@@ -99,7 +101,13 @@ export class Forwarder {
   }
 
   #flush(): void {
-    while (this.#inFlight < MAX_IN_FLIGHT && this.#waiting.length > 0) void this.#send(this.#takeBatch());
+    while (this.#inFlight < MAX_IN_FLIGHT && this.#waiting.length > 0) {
+      const batch: QueuedWrite[] = [];
+      for (const queued of this.#takeBatch())
+        if (queued.run?.holdsLease() === false) queued.reject(noLeader());
+        else batch.push(queued);
+      if (batch.length > 0) void this.#send(batch);
+    }
   }
 
   #takeBatch(): readonly QueuedWrite[] {

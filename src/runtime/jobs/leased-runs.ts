@@ -1,6 +1,6 @@
 import { type Clock, systemClock } from '../clock.ts';
 import { warnOfLeasedRun } from '../process/exit-warnings.ts';
-import { RunningJobs } from './running-jobs.ts';
+import { type LeasedRun, RunningJobs } from './running-jobs.ts';
 
 /** Aborts a run's signal, and ends its run lease. */
 type Abort = (reason: string) => void;
@@ -21,9 +21,9 @@ export class LeasedRuns {
   }
 
   /** Calls `work` synchronously, and makes `drain` wait for it. `abortAll` calls `abort`. */
-  async run(work: () => Promise<unknown>, abort: Abort, subject?: string): Promise<void> {
+  async run(work: () => Promise<unknown>, abort: Abort, subject: string, run: LeasedRun): Promise<void> {
     this.#aborts.add(abort);
-    await this.#running.run(work, undefined, subject).finally(() => this.#aborts.delete(abort));
+    await this.#running.run(work, undefined, subject, run).finally(() => this.#aborts.delete(abort));
   }
 
   get count(): number {
@@ -48,9 +48,9 @@ export class LeasedRuns {
     return this.#running.awaited;
   }
 
-  /** See `RunningJobs.awaitsCaller`. */
-  get awaitsCaller(): boolean {
-    return this.#running.awaitsCaller;
+  /** See `RunningJobs.callingRun`. */
+  get callingRun(): LeasedRun | undefined {
+    return this.#running.callingRun;
   }
 
   /** See `RunningJobs.hold`. */

@@ -1,6 +1,12 @@
 import type { Clock } from '../clock.ts';
 import { createContextStorage } from '../process/async-context.ts';
 
+/** One attempt of a scheduled run that has a run lease. */
+export interface LeasedRun {
+  /** Checks the run lease against the current time. It is false once the attempt has ended. */
+  holdsLease(): boolean;
+}
+
 /** One invocation of a job function. */
 interface Invocation {
   /** How a message refers to the job. */
@@ -12,6 +18,7 @@ interface Invocation {
   handoverCalls: number;
   /** Whether a run lease protects the job, so that a handover need not wait for it. */
   readonly isLeased: () => boolean;
+  readonly run: LeasedRun | undefined;
   /**
    * A handover does not wait for a job that has itself called `stop()`, `resign()` or a similar method. In
    * that case, this callback is set. It runs if the job is still running after those calls have settled.
@@ -95,14 +102,19 @@ export class RunningJobs {
     return callersAmong(this.#running).length > 0;
   }
 
-  /** Whether `drain` would wait for the calling code. */
-  get awaitsCaller(): boolean {
-    return callersAmong(this.#running).some(isAwaited);
+  /** The run that the calling code belongs to, if `drain` would wait for it. */
+  get callingRun(): LeasedRun | undefined {
+    return callersAmong(this.#running).findLast(isAwaited)?.run;
   }
 
   /** Calls `work` synchronously and tracks it until it settles. */
-  async run(work: () => unknown, isLeased: () => boolean = () => false, subject = 'a job'): Promise<void> {
-    const invocation: Invocation = { subject, handoverCalls: 0, isLeased };
+  async run(
+    work: () => unknown,
+    isLeased: () => boolean = () => false,
+    subject = 'a job',
+    run?: LeasedRun,
+  ): Promise<void> {
+    const invocation: Invocation = { subject, handoverCalls: 0, isLeased, run };
     this.#running.add(invocation);
     runningInProcess.add(invocation);
     try {

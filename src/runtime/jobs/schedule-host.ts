@@ -5,6 +5,7 @@ import type { ResolvedRuntimeOptions } from '../options/options.ts';
 import type { ScheduleLog } from '../reporting/reporter.ts';
 import type { KeptResults } from '../store/kept-results.ts';
 import { LeasedRuns } from './leased-runs.ts';
+import type { LeasedRun } from './running-jobs.ts';
 import type { Task, TaskHooks } from './types.ts';
 
 export interface RerunOptions {
@@ -61,9 +62,13 @@ export class ScheduleHost {
     this.registryRuns = new LeasedRuns(options.clock);
   }
 
-  /** Whether the calling code is a leased run that a stop would wait for. */
+  /** The leased run that the calling code belongs to, if a stop would wait for it. */
+  get callingRun(): LeasedRun | undefined {
+    return this.registryRuns.callingRun ?? this.leasedRuns.callingRun;
+  }
+
   get awaitsCaller(): boolean {
-    return this.registryRuns.awaitsCaller || this.leasedRuns.awaitsCaller;
+    return this.callingRun !== undefined;
   }
 
   setStandby(isStandby: boolean): void {

@@ -123,6 +123,12 @@ export class Attempt {
     return { since: this.#since, isCritical };
   }
 
+  /** See `LeasedRun.holdsLease`. */
+  holdsLease(): boolean {
+    this.checkLeadership();
+    return this.leasedRun !== null;
+  }
+
   /** Whether no other instance can have taken the run over. `leader` is this node's current leadership. */
   ownsRun(leader: LeaderContext | undefined): boolean {
     this.checkLeadership();
@@ -346,6 +352,7 @@ export class Attempt {
       () => Promise.race([this.#callJob(leader), released]),
       (reason) => this.#dropLease(reason),
       schedule.reports.subject,
+      this,
     );
   }
 

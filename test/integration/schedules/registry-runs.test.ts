@@ -48,7 +48,7 @@ test.each([
   [
     "a run's calls do not wait for a leader",
     /a deploy failed.*leader/,
-    wrong(LeaderWait, 'call', (_, _kind, send) => send()),
+    wrong(LeaderWait, 'call', (_, _run, _kind, send) => send()),
   ],
   ['a holder does not renew', /a deploy aborted/, wrong(RunLease, 'needsRenewal', () => false)],
 ])('RegistryRuns detects this seeded bug: %s', async (_, violation, plant) => {

@@ -17,6 +17,7 @@ function follower() {
     foundLeader: null,
     options,
   } as unknown as NodeDriver);
+  const run = { holdsLease: () => true };
   const sent: number[] = [];
   const pending = new Map<number, PromiseWithResolvers<string>>();
   const outcomes = new Map<number, string>();
@@ -26,7 +27,7 @@ function follower() {
       return pending.set(id, Promise.withResolvers()).get(id)!.promise;
     };
     void wait
-      .call(kind, send)
+      .call(run, kind, send)
       .catch(({ code }) => code)
       .then((outcome) => outcomes.set(id, outcome));
   };
