@@ -27,14 +27,19 @@ export function isInstanceListKey(key: string): boolean {
   return kindOf(key) === INSTANCE_LIST;
 }
 
-/** Returns a service's namespace and the key of its persistent instances, or null if `key` names no service. */
+/** Returns a service's namespace, its name and the key of its persistent instances, or null if `key` names no service. */
 export function parseServiceKey(
   key: string,
-): { readonly namespace: string; readonly listKey: string } | null {
+): { readonly namespace: string; readonly name: string; readonly listKey: string } | null {
   if (!isServiceMetaKey(key)) return null;
   const service = briefKey(key).slice(SERVICE_META.brief.length);
   const end = service.indexOf('##');
-  return end > 0 ? { namespace: service.slice(0, end), listKey: INSTANCE_LIST.full + service } : null;
+  if (end <= 0) return null;
+  return {
+    namespace: service.slice(0, end),
+    name: service.slice(end + 2),
+    listKey: INSTANCE_LIST.full + service,
+  };
 }
 
 /** Whether a commit of `key` is written to disk. Ephemeral instance lists are kept only in memory. */

@@ -10,15 +10,19 @@ import type { NacosDatum, NacosValue } from './messages.ts';
 const DEFAULT_NAMESPACE = 'public';
 const DEFAULT_CLUSTER = 'DEFAULT';
 
-/** @throws RaftError `BAD_REQUEST` if `key` names a service, and the value names another namespace */
-export function checkNamespace(key: string, value: NacosValue): void {
-  const expected = parseServiceKey(key)?.namespace;
-  const given = String(value['namespaceId'] ?? '');
-  if (expected === undefined || given === '' || given === expected) return;
-  throw new RaftError(
-    'BAD_REQUEST',
-    `value.namespaceId must match the key's namespace "${expected}", got "${given.slice(0, 100)}"`,
-  );
+/** @throws RaftError `BAD_REQUEST` if `key` names a service, and the value has another name or namespace */
+export function checkIdentity(key: string, value: NacosValue): void {
+  const service = parseServiceKey(key);
+  if (service === null) return;
+  for (const [field, part] of [
+    ['namespaceId', 'namespace'],
+    ['name', 'name'],
+  ] as const) {
+    const given = String(value[field] ?? '');
+    if (given === '' || given === service[part]) continue;
+    const message = `value.${field} must match the key's ${part} "${service[part]}", got "${given.slice(0, 100)}"`;
+    throw new RaftError('BAD_REQUEST', message);
+  }
 }
 
 /**

@@ -27,8 +27,8 @@ export class NacosData {
    * which runs one write at a time. For up to 5 s after an election, the call can time out, because followers
    * reject a leader's writes until its first heartbeat.
    *
-   * A service gets its key's namespace, and must not name another. If it omits the cluster of a persistent
-   * instance, that cluster is added with default settings. Await an instance list's publish first.
+   * A service gets its key's namespace, and must not have another name or namespace. If it omits the cluster of a
+   * persistent instance, that cluster is added with default settings. Await an instance list's publish first.
    *
    * @param key a Nacos key for service metadata or an instance list, without `,`, `%` or `+`, and of at most
    *   about 3,500 characters when URL-encoded

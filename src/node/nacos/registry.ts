@@ -4,7 +4,7 @@ import type { RaftRequest } from '../../core/messages.ts';
 import { type NacosDatums, NO_RESPONSE } from '../../core/nacos/datums.ts';
 import { parseServiceKey } from '../../core/nacos/keys.ts';
 import type { NacosDatum, NacosPublish, NacosRemove, NacosValue } from '../../core/nacos/messages.ts';
-import { checkNamespace, completeService } from '../../core/nacos/services.ts';
+import { checkIdentity, completeService } from '../../core/nacos/services.ts';
 import { checkPublish } from '../../core/nacos/values.ts';
 import type { NacosWrittenOutput } from '../../core/outputs.ts';
 import type { Submit } from '../../runtime/driving/mailbox.ts';
@@ -73,7 +73,7 @@ export class NacosRegistry {
     const change = async (): Promise<string | null> => {
       const datums = await this.#instanceSource(key);
       checkPublish(key, value);
-      checkNamespace(key, value);
+      checkIdentity(key, value);
       request.value = completeService(key, value, datums);
       return this.#publish(key, request.value);
     };

@@ -89,6 +89,8 @@ describe.each([
   test.each([
     ['dev', { namespaceId: 'public' }, /namespaceId.*"dev", got "public"/],
     ['public', { namespaceId: 'dev' }, /namespaceId.*"public", got "dev"/],
+    ['public', { name: 'shop@@mail' }, /value.name.*"shop@@billing", got "shop@@mail"/],
+    ['dev', { name: 'billing' }, /value.name.*"shop@@billing", got "billing"/],
     ['public', { clusterMap: [] }, /clusterMap/],
   ])('rejects a value in %s with %j', async (namespace, fields, message) => {
     const { publish, finish } = node(leader, { [list()]: instancesIn('east') });
