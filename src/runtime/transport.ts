@@ -84,7 +84,10 @@ export interface Transport {
 
   /**
    * Sends one message to all of `to`, for media that support it. The leader uses this for heartbeats without
-   * data. Each peer replies individually, and delivery to additional nodes is harmless.
+   * data. Each peer replies individually.
+   *
+   * Deliver it to no other node. A node that gets heartbeats from a leader that it does not list neither leads nor
+   * votes. If the medium reaches everyone, send `to` with the message, and let the other receivers drop it.
    */
   broadcast?(to: readonly string[], request: RaftRequest, options: BroadcastOptions): void;
 

@@ -252,6 +252,18 @@ const RULES: Rules = {
       checkSame(peer.received.map(idOf), [1, 2], `the ids of the requests that ${peer.ip} received`);
     }
   },
+  'broadcast(), if implemented, reaches only its recipients': async ([a, b, c]) => {
+    if (a.transport.broadcast === undefined) return;
+    await c.start();
+    await a.broadcast(b, peerRequest(1));
+    // This gives a stray copy of the broadcast time to arrive.
+    await a.ask(c, peerRequest(2));
+    const hasStrayCopy = [a, c].some((peer) => peer.received.map(idOf).includes(1));
+    check(
+      !hasStrayCopy,
+      `a broadcast to ${b.ip} reached another node too; drop it on nodes that are not in "to"`,
+    );
+  },
 };
 
 /**

@@ -352,7 +352,14 @@ function broadcasting(goes: (to: readonly string[], send: (ip: string, as: strin
   return (network) =>
     new (class extends Wrapped {
       broadcast(to: readonly string[], request: RaftRequest, { signal, answered }: BroadcastOptions): void {
-        goes(to, (ip, as) => void this.request(ip, request, { signal }).then((reply) => answered(as, reply)));
+        goes(
+          to,
+          (ip, as) =>
+            void this.request(ip, request, { signal }).then(
+              (reply) => answered(as, reply),
+              () => {},
+            ),
+        );
       }
     })(network);
 }
@@ -453,6 +460,11 @@ const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly stri
     'attributes broadcast replies to the wrong peers',
     broadcasting((to, send) => to.map((ip, at) => send(ip, to.at(-1 - at) ?? ''))),
     [ALL],
+  ],
+  [
+    'broadcasts to peers that are not recipients',
+    broadcasting((_, send) => ['b', 'c'].map((ip) => send(ip, ip))),
+    ['broadcast(), if implemented, reaches only its recipients'],
   ],
   ['broadcasts twice', broadcasting((to, send) => [...to, ...to].map((ip) => send(ip, ip))), [ALL]],
   ['throws a string instead of an Error', (network) => new RejectsWithText(network), [GONE]],
