@@ -92,6 +92,18 @@ groups:
         annotations:
           summary: 'A whileLeader job has failed repeatedly for three hours: see JOB_FAILED in the logs'
 
+      # Fires for a day after the last whileLeader job disappears, as when every worker is down and a web process
+      # leads. It counts neither schedules nor elect(). When you remove the last job on purpose, silence it for that day.
+      # The last line requires a leader or a running host that has the metric. Without a leader, NoLeader fires instead.
+      - alert: JobMissing
+        expr: |
+          max(raftbeat_jobs{job="billing"}) == 0
+          and max(max_over_time(raftbeat_jobs{job="billing"}[1d])) > 0
+          and on () (raftbeat_jobs{job="billing"} and raftbeat_running == 1 unless raftbeat_leader == 0)
+        for: 10m
+        annotations:
+          summary: 'No instance has a whileLeader job any more: check the workers'
+
       # This resolves once you redo the lost run or a later run succeeds, but an instance reports each loss for at
       # least five minutes, so that Prometheus sees it. For example, if the 12:00 run is lost and the 12:01
       # run succeeds, the alert lasts until about 12:05. The dashboard and `raftbeat schedules` show the loss for

@@ -148,6 +148,14 @@ export const INSTRUMENTS: readonly Instrument[] = [
     'code',
   ]),
   gauge(
+    'jobs',
+    '{job}',
+    'Registered whileLeader jobs, up to 100; not reported by a standby',
+    unlessStandby(({ jobs = [] }) => [
+      { labels: {}, value: jobs.filter(({ state }) => state !== 'failed').length },
+    ]),
+  ),
+  gauge(
     'job_faults',
     '{fault}',
     'Jobs and schedules that are listed in health.jobFaults, by state',
@@ -265,7 +273,7 @@ function ofSchedules(name: 'lastSuccessAtMs' | 'nextRunAtMs' | 'oldestDueAtMs' |
     schedules.flatMap((status) => sampleOf(status, name, { schedule: status.name }));
 }
 
-/** The alerts take the latest due time of all instances, and a standby's schedules may differ from the live ones. */
+/** The alerts take the maximum of all instances, and a standby's jobs and schedules may differ from the live ones. */
 function unlessStandby(read: Read): Read {
   return (metrics) => (isStandby(metrics) ? [] : read(metrics));
 }

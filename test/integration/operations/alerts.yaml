@@ -104,3 +104,36 @@ tests:
         values: 86400x30
     alert_rule_test:
       - { eval_time: 30m, alertname: ScheduleMissing, exp_alerts: [] }
+
+  - name: JobMissing stays silent while a worker of a release without the metric leads
+    interval: 1m
+    input_series:
+      - { series: 'raftbeat_running{job="billing", ip="web"}', values: 1x30 }
+      - { series: 'raftbeat_leader{job="billing", ip="web"}', values: 0x30 }
+      - { series: 'raftbeat_jobs{job="billing", ip="web"}', values: 0x30 }
+      - { series: 'raftbeat_running{job="billing", ip="worker"}', values: 1x30 }
+      - { series: 'raftbeat_leader{job="billing", ip="worker"}', values: 1x30 }
+      - { series: 'raftbeat_jobs{job="billing", ip="worker"}', values: 1x5 stale }
+    alert_rule_test:
+      - { eval_time: 30m, alertname: JobMissing, exp_alerts: [] }
+
+  - name: JobMissing fires for a day on running hosts
+    interval: 1m
+    input_series:
+      - { series: 'raftbeat_running{job="billing", ip="a"}', values: 1x1500 }
+      - { series: 'raftbeat_jobs{job="billing", ip="a"}', values: 3x5 0x1494 }
+    alert_rule_test:
+      - { eval_time: 15m, alertname: JobMissing, exp_alerts: [] }
+      - eval_time: 24h
+        alertname: JobMissing
+        exp_alerts:
+          - exp_annotations: { summary: 'No instance has a whileLeader job any more: check the workers' }
+      - { eval_time: 24h10m, alertname: JobMissing, exp_alerts: [] }
+
+  - name: JobMissing leaves stopped hosts to NoLeader
+    interval: 1m
+    input_series:
+      - { series: 'raftbeat_running{job="billing", ip="a"}', values: 1x5 0x24 }
+      - { series: 'raftbeat_jobs{job="billing", ip="a"}', values: 3x5 0x24 }
+    alert_rule_test:
+      - { eval_time: 30m, alertname: JobMissing, exp_alerts: [] }

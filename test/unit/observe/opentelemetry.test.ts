@@ -73,7 +73,7 @@ test('the OpenTelemetry exporter distinguishes nodes by the `raftbeat.ip` attrib
 
 test('the names, units and types of the metrics follow OpenTelemetry conventions', async () => {
   const all = await collected(LEADER, HOST);
-  expect(all).toHaveLength(37);
+  expect(all).toHaveLength(38);
   const names = all.map(({ descriptor }) => descriptor.name);
   for (const { descriptor } of all) {
     expect(descriptor.name).toMatch(/^raftbeat(\.[a-z]+(_[a-z]+)*){1,2}$/);

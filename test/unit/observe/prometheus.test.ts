@@ -69,6 +69,7 @@ test("the Prometheus exporter reports a leader's metrics with escaped labels and
     ...ERROR_CODES.map(
       (code) => `raftbeat_errors_total{ip="a:1",code="${code}"} ${code === 'LISTENER_FAILED' ? 4 : 0}`,
     ),
+    'raftbeat_jobs{ip="a:1"} 0',
     'raftbeat_job_faults{ip="a:1",state="failed"} 0',
     'raftbeat_job_faults{ip="a:1",state="retrying"} 0',
     'raftbeat_job_faults{ip="a:1",state="hung"} 0',
@@ -131,7 +132,7 @@ test('the names and units of the metrics follow Prometheus conventions', async (
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
   const metrics = await registry.getMetricsAsJSON();
-  expect(metrics).toHaveLength(38);
+  expect(metrics).toHaveLength(39);
   for (const { name, type, help } of metrics) {
     expect(name).toMatch(/^raftbeat_[a-z]+(_[a-z]+)*$/);
     expect(name.endsWith('_total')).toBe(String(type) === 'counter');
