@@ -104,7 +104,7 @@ export class TurnTaking {
     // Wait even for the writer, which may take its release back after the timeout. Otherwise the lease could visit
     // every replica without jobs.
     if (reserved === true) return timeoutMs + HEAD_START * timing.heartbeatMs;
-    return hasJobs === true && idlePolicy.isIdle ? HEAD_START * timing.heartbeatMs : 0;
+    return hasJobs === true ? HEAD_START * timing.heartbeatMs : 0;
   }
 
   /**

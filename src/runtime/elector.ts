@@ -72,8 +72,8 @@ export interface Elector {
    * returned signal is aborted when that leadership ends; call `elect` again to wait until this process is
    * re-elected. A node or a replica is started first if necessary.
    *
-   * A node or replica without jobs normally yields to one that has some, but not the leadership that this call
-   * returns. The call itself takes leadership from no one.
+   * The call counts as a job while it is pending, and for as long as the returned leadership lasts. A leading node
+   * or replica without jobs therefore yields to it.
    *
    * If the elector stops first, the call rejects with `NOT_RUNNING`. Catch that error, or a standby ends with
    * a stack trace on SIGTERM.

@@ -14,7 +14,7 @@ export interface RegisteredWork {
   hasSchedule(): boolean;
   /** Whether a job has failed with `retry: false`, and the application has registered no other work since. */
   hasAbandonedJob(): boolean;
-  /** Whether an `elect()` call is pending, or has returned the current leadership. */
+  /** Whether an `elect()` call is pending, or has returned the leadership that this node holds or is handing over. */
   usesElect(): boolean;
 }
 
@@ -40,15 +40,15 @@ export class IdlePolicy {
   }
 
   /**
-   * What peers are told. It is undefined for a node that neither asks for leadership nor yields it, like one of a
-   * release that reports nothing. That is a node that only uses `elect()`, whose work is unknown, or whose only job
-   * has failed with `retry: false`, so that `FailurePolicy` decides.
+   * What peers are told. It is undefined for a node that neither asks for leadership nor yields it, because its
+   * only job has failed with `retry: false`. `FailurePolicy` then decides.
    */
   get hasJobs(): boolean | undefined {
     const work = this.#work;
     if (work.hasJob()) return true;
     if (work.hasSchedule()) return !this.areSchedulesBlocked();
-    return work.hasAbandonedJob() || work.usesElect() ? undefined : false;
+    if (work.usesElect()) return true;
+    return work.hasAbandonedJob() ? undefined : false;
   }
 
   /** Whether this node knows of a job that one of its peers may be able to run. */

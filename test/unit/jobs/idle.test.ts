@@ -117,7 +117,7 @@ describe.each<Kind>(['nodes', 'replicas'])('%s', (kind) => {
     await service.stop(old);
     const fresh = service.start(old.ip);
     fresh.clock.setTimer(() => service.addJob(fresh), 1.9 * L);
-    // A restarted node cannot be elected during its startup wait. A replica that has just started does not defer.
+    // A restarted node cannot be elected during its startup wait.
     await service.electedWithin(kind === 'nodes' ? 1.2 : 0.1);
     void (worker.raft as RaftNode).resign(fresh.ip);
     expect(await service.electedWithin(10)).toEqual([fresh.ip]);
@@ -168,10 +168,40 @@ describe.each<Kind>(['nodes', 'replicas'])('%s', (kind) => {
     expect(signal.aborted).toBe(false);
   });
 
-  test('a pending elect() deposes no leader', async () => {
-    const { service, first } = await withoutJobs(kind);
-    first.raft.elect().catch(() => {});
+  test('a pending elect() takes over from an idle leader, but not from one with work', async () => {
+    const { service, first, second } = await withoutJobs(kind);
+    void first.raft.elect();
+    expect(await service.electedWithin(1)).toEqual([first.ip]);
+    second.raft.elect().catch(() => {});
     expect(await service.electedWithin(10)).toEqual([]);
+  });
+
+  test('a pending elect() deposes no leader that has a job', async () => {
+    const { service } = await withWorker(kind);
+    service.followers[0].raft.elect().catch(() => {});
+    expect(await service.electedWithin(10)).toEqual([]);
+  });
+
+  test('a worker that uses elect() hands over to another one when it stops', async () => {
+    const { service, leader } = await withoutJobs(kind, many);
+    await service.finish(leader.raft.elect());
+    const other = service.followers.at(-1) as Instance;
+    void other.raft.elect();
+    await service.electedWithin(1);
+    void leader.process.stop();
+    expect(await service.electedWithin(5)).toEqual([other.ip]);
+  });
+
+  test('an instance whose elect() returned an earlier leadership is idle again', async () => {
+    const { service, leader, first } = await withoutJobs(kind);
+    await service.finish(leader.raft.elect());
+    service.addJob(first);
+    await service.electedWithin(1);
+    await service.finish<unknown>(leader.raft.resign());
+    await service.electedWithin(3);
+    await service.stop(service.followers.find((each) => each !== leader) as Instance);
+    void first.raft.resign();
+    expect(await service.electedWithin(6)).toEqual([leader.ip, first.ip]);
   });
 
   test('an instance that registers its job after elect() gets to try a failed job', async () => {
@@ -288,6 +318,26 @@ describe('replicas', () => {
     service.addJob(first);
     expect(await service.electedWithin(5)).toEqual([first.ip]);
   });
+
+  test.each([
+    ['stops', (service: Roles, worker: Instance) => service.stop(worker)],
+    ['crashes', (service: Roles, worker: Instance) => service.kill(worker)],
+  ])(
+    'when the leading worker %s, replicas that have just started defer to another worker',
+    async (_, end) => {
+      const { service, worker } = await withWorker('replicas');
+      const [other] = service.followers;
+      service.addJob(other);
+      for (let at = 0; at < 10; at++) {
+        service.start(`fresh-${at}`);
+        await service.world.advance(17);
+      }
+      const before = service.elected.length;
+      await end(service, worker);
+      await service.electedWithin(5);
+      expect(service.elected.slice(before)).toEqual([other.ip]);
+    },
+  );
 
   test('a leader is elected if the worker dies after its request', async () => {
     const { service, leader, first } = await withoutJobs('replicas');

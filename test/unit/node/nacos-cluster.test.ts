@@ -56,6 +56,16 @@ const remove = { type: 'nacosRemove', key: KEY } as const;
 const held = (timestamp: number) => ({ datums: [{ key: KEY, value: VALUE, timestamp }] });
 
 describe('with the Nacos rules,', () => {
+  test('nodes do not report their jobs, so a leader without any stays', async () => {
+    const { cluster, leader, followers } = await newCluster();
+    for (const { node } of followers) void node.whileLeader(() => {});
+    await cluster.advance(5 * L);
+    const replies = cluster.network.answered.filter(({ request }) => request.type === 'beat');
+    expect(replies.length).toBeGreaterThan(0);
+    expect(replies.filter(({ reply }) => 'hasJobs' in (reply as object))).toEqual([]);
+    expect(leader.node.isLeader()).toBe(true);
+  });
+
   test('a node started with sendBeatOnly never lists keys in heartbeats', async () => {
     const { cluster, leader } = await newCluster({ sendBeatOnly: true });
     await ask(cluster, leader.ip, publish);

@@ -14,12 +14,12 @@ const ignore = (): void => {};
 async function withOneAbleReplica(size: number, seed: number) {
   const cluster = new ReplicaCluster(seed);
   const able = cluster.start({ label: 'able' }).replica;
+  void able.whileLeader(untilAborted);
   await cluster.run(2 * TIMEOUT);
   for (let count = 1; count < size; count++) {
     cluster.start().replica.elect().catch(ignore);
     await cluster.run(cluster.random.next() * TIMEOUT);
   }
-  void able.whileLeader(untilAborted);
   able.whileLeader(fail, { retry: false }).catch(ignore);
   await cluster.run((1 + cluster.random.next()) * TIMEOUT);
   const leaders = [cluster.leader?.replica.label];
