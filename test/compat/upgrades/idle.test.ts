@@ -1,4 +1,4 @@
-// The previous release does not say whether it has jobs, so it neither gets leadership for them nor yields it.
+// Instances of the previous release and of this one tell each other whether they have jobs.
 import * as core from 'raftbeat';
 import * as replicas from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
@@ -59,10 +59,19 @@ describe.each<Kind>(['nodes', 'replicas'])('among %s of two releases', (kind) =>
   test.each([
     ['old', 'fresh'],
     ['fresh', 'old'],
-  ] as const)('the %s leader without jobs stays, although the %s instance has one', async (first, worker) => {
-    const cluster = await mixed(kind, first);
-    void cluster[worker].whileLeader(untilAborted);
-    expect(await cluster.electedWithin(20)).toEqual([]);
+  ] as const)(
+    'the %s leader without jobs yields to the %s instance, which has one',
+    async (first, worker) => {
+      const cluster = await mixed(kind, first);
+      void cluster[worker].whileLeader(untilAborted);
+      expect(await cluster.electedWithin(20)).toEqual([worker === 'old' ? A : B]);
+    },
+  );
+
+  test("an idle leader of the previous release yields to this release's elect()", async () => {
+    const { fresh, electedWithin } = await mixed(kind, 'old');
+    void fresh.elect();
+    expect(await electedWithin(20)).toEqual([B]);
   });
 
   test.each([
@@ -75,13 +84,5 @@ describe.each<Kind>(['nodes', 'replicas'])('among %s of two releases', (kind) =>
     void cluster[first].whileLeader(fail);
     await cluster.electedWithin(20);
     expect([cluster[worker].isLeader(), await cluster.electedWithin(30)]).toEqual([true, []]);
-  });
-
-  test('the previous release follows a handover between two new instances', async () => {
-    const { old, other, electedWithin } = await mixed(kind, 'fresh');
-    void old.whileLeader(untilAborted);
-    void other.whileLeader(untilAborted);
-    expect(await electedWithin(20)).toEqual([expect.not.stringMatching(B)]);
-    expect(old.leader?.ip).toBe(other.leader?.ip);
   });
 });

@@ -65,13 +65,13 @@ test('lost runs and cancels survive an upgrade, a rollback and another upgrade',
   expect(attemptsOn(app.raft)).toMatchObject([{ instance: 'new', wasCanceled: true }]);
 
   app = await deploy(released, 'old');
-  expect(app.lostRuns()).toEqual(range(10, 55));
+  expect(app.lostRuns()?.ranges).toEqual([range(10), range(30, 50), range(55)]);
   await app.run(10, succeed);
   await app.cancel(2);
 
   app = await deploy(current, 'new');
   expect(app.lostRuns()).toEqual({ ...range(30, 55), ranges: [range(30, 50), range(55)] });
-  expect(attemptsOn(app.raft)).toMatchObject([{ instance: 'an unknown instance', wasCanceled: true }]);
+  expect(attemptsOn(app.raft)).toMatchObject([{ instance: 'old', wasCanceled: true }]);
   for (const seconds of [55, 40, 50, 30]) await app.run(seconds, succeed);
   expect(app.lostRuns()).toBeUndefined();
   expect([...errors]).toEqual(['JOB_FAILED']);
