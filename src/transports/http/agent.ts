@@ -4,7 +4,7 @@ import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import { http } from '../../workarounds/node-http.ts';
-import { connect, openSocket } from '../shared/connect.ts';
+import { connect } from '../shared/connect.ts';
 import { systemAddressesOf } from '../shared/dns.ts';
 import type { Endpoint } from '../shared/endpoint.ts';
 
@@ -62,10 +62,8 @@ export class PeerAgent extends http.Agent {
   override createConnection(
     options: PeerRequestOptions,
     connected: Attempt['connected'] = () => {},
-  ): Socket | undefined {
+  ): undefined {
     const { host, port, requestSignal } = options;
-    // nock 14 and msw 2 put their own agent in front of this one, and need a socket at once.
-    if (options.agent !== this) return openSocket({ host, port }, this.#tls);
     const endpointKey = this.getName({ host, port });
     const abandoned = [...this.#attempts].find(
       (attempt) => attempt.endpointKey === endpointKey && attempt.requestSignal.aborted,

@@ -35,7 +35,9 @@ export async function connect(
     if (all) process.nextTick(done, null, [...addresses]);
     else process.nextTick(done, null, addresses[0]?.address ?? '', addresses[0]?.family);
   };
-  const socket = openSocket({ host, port, lookup }, secure);
+  const to = { host, port, lookup, noDelay: true, keepAlive: true };
+  const servername = net.isIP(host) === 0 ? host : '';
+  const socket = secure === null ? net.connect(to) : tls.connect({ servername, ...secure, ...to });
   // Add the `timeout` property as early as Node's own agent does. If the HTTP client or `ws` added it later,
   // the socket would get hidden classes of its own, which slows down the application's sockets too.
   socket.setTimeout(0);
@@ -57,16 +59,6 @@ export async function connect(
   } finally {
     cancelTimeout();
   }
-}
-
-/** Returns a socket that has begun to connect, without a timeout. */
-export function openSocket(
-  target: Endpoint & { readonly lookup?: net.LookupFunction },
-  secure: tls.ConnectionOptions | null,
-): net.Socket {
-  const to = { ...target, noDelay: true, keepAlive: true };
-  const servername = net.isIP(target.host) === 0 ? target.host : '';
-  return secure === null ? net.connect(to) : tls.connect({ servername, ...secure, ...to });
 }
 
 /**

@@ -1,7 +1,7 @@
 // A stale DNS answer can lead to another server on the peer's port. Only a new connection looks the name up again.
 import dns from 'node:dns';
 import { once } from 'node:events';
-import { Agent, createServer, type Server, type ServerResponse } from 'node:http';
+import { createServer, type Server, type ServerResponse } from 'node:http';
 import * as https from 'node:https';
 import { syncBuiltinESMExports } from 'node:module';
 import { Socket } from 'node:net';
@@ -228,40 +228,16 @@ describe('If the peer has a host name, after a foreign reply', () => {
   });
 });
 
-describe('With a library that mocks HTTP,', () => {
-  function newAgent(tls: object | null = null): PeerAgent {
-    const agent = new PeerAgent(tls, 30_000);
+test.each([undefined, new Socket()])(
+  'a socket that the agent has not opened is not rechecked (%#)',
+  async (socket) => {
+    const agent = new PeerAgent(null, 30_000);
     cleanups.push(() => agent.destroy());
-    return agent;
-  }
-
-  /** Asks for a connection as the agent of nock 14 and msw 2 does. */
-  async function connectThroughMock(agent: PeerAgent, server: Server) {
-    const port = Number((await listening(server)).split(':')[1]);
-    const requestSignal = new AbortController().signal;
-    const socket = agent.createConnection({ host: '127.0.0.1', port, agent: new Agent(), requestSignal });
-    cleanups.push(() => socket?.destroy());
-    return socket;
-  }
-
-  test.each([undefined, new Socket()])("the mock's socket is not rechecked (%#)", async (socket) => {
-    await newAgent().recheck(socket as Socket, { host: 'billing-0.test', port: 7001 });
+    await agent.recheck(socket as Socket, { host: 'billing-0.test', port: 7001 });
     expect(lookup).not.toHaveBeenCalled();
     expect(vi.getTimerCount()).toBe(0);
-  });
-
-  test("the mock's agent gets a socket at once", async () => {
-    const socket = await connectThroughMock(newAgent(), createServer());
-    expect(socket).toBeInstanceOf(Socket);
-    await once(socket as Socket, 'connect');
-  });
-
-  test('a request that needs TLS never gets a plain socket', async () => {
-    const socket = await connectThroughMock(newAgent(member()), https.createServer(member()));
-    await once(socket as Socket, 'secureConnect');
-    expect(socket).toMatchObject({ encrypted: true, authorized: true });
-  });
-});
+  },
+);
 
 describe('NacosTransport', () => {
   const JSON_TYPE = 'application/json;charset=UTF-8';
