@@ -107,7 +107,7 @@ function diagnoseCandidates(view: ClusterView, votes: Votes): Diagnosis {
   if (successors.length > 0)
     return {
       cause: `${successors.join(' or ')} must first receive the newest data from a voter with priority 0`,
-      advice: ['If this persists, upgrade raftbeat on the voters with priority 0'],
+      advice: [],
     };
   return {
     cause,

@@ -186,7 +186,7 @@ describe('when there is no leader, the health report', () => {
     [/same secret/, false, { peers: [down('b', 'UNAUTHORIZED')] }],
     [/priority 0/, false, { self: witness('a'), peers: [witness('b'), down('c')] }],
     [
-      /a must first receive the newest data.*upgrade raftbeat on the voters with priority 0$/,
+      /a must first receive the newest data from a voter with priority 0\. c has not responded[^.]*$/,
       false,
       { self: up('a', at(1)), peers: [stored('b'), down('c')] },
     ],
