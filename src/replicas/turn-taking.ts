@@ -13,7 +13,7 @@ export interface TurnOptions {
     FailurePolicy,
     'hasFailingJob' | 'hasSeveralFailingJobs' | 'hasFailingPeer' | 'isSecondChoice' | 'shouldAvoidLeadership'
   >;
-  readonly idlePolicy: Pick<IdlePolicy, 'hasJobs' | 'knowsOfJobs' | 'isIdle' | 'areSchedulesBlocked'>;
+  readonly idlePolicy: Pick<IdlePolicy, 'hasJobs' | 'knowsOfJobs' | 'isIdle'>;
 }
 
 /**
@@ -63,8 +63,7 @@ export class TurnTaking {
     const { policy, idlePolicy } = this.#options;
     const { hasJobs, knowsOfJobs, isIdle } = idlePolicy;
     const isReleased = state === 'released';
-    const isFailing = policy.hasFailingJob || this.#hasEndedPools;
-    const isOffered = isReleased ? this.#needsOneWayHandover(now) : isFailing && !this.isRequested;
+    const isOffered = isReleased ? this.#needsOneWayHandover(now) : policy.hasFailingJob && !this.isRequested;
     const isReserved = isReleased && (this.isRequested || (hasJobs === true && policy.shouldAvoidLeadership));
     return {
       ...(isOffered && { turn: 'offered' }),
@@ -89,7 +88,6 @@ export class TurnTaking {
    */
   get deferralMs(): number {
     const { policy, timing } = this.#options;
-    if (this.#hasEndedPools) return 2 * timing.heartbeatMs;
     if (policy.isSecondChoice) return timing.heartbeatMs;
     return policy.hasFailingJob ? 2 * timing.heartbeatMs : 0;
   }
@@ -105,15 +103,6 @@ export class TurnTaking {
     // every replica without jobs.
     if (reserved === true) return timeoutMs + HEAD_START * timing.heartbeatMs;
     return hasJobs === true ? HEAD_START * timing.heartbeatMs : 0;
-  }
-
-  /**
-   * Ended pools prove that jobs exist. Such a replica therefore offers its turn and defers even if no lease says so,
-   * which also works beside replicas that ignore `hasJobs`.
-   */
-  get #hasEndedPools(): boolean {
-    const { idlePolicy } = this.#options;
-    return idlePolicy.isIdle && idlePolicy.areSchedulesBlocked();
   }
 
   /**

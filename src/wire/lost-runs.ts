@@ -16,8 +16,8 @@ export interface LostRuns extends RunRange {
 }
 
 /**
- * Returns the ranges of consecutive lost runs, oldest first. `firstMs` and `lastMs` limit them, because an older
- * release moves those ends without updating `ranges`. Damaged ranges count as one.
+ * Returns the ranges of consecutive lost runs, oldest first. `firstMs` and `lastMs` limit them, because a stored
+ * state can have ends that an older release moved without updating `ranges`. Damaged ranges count as one.
  */
 export function rangesOf({ firstMs, lastMs, ranges }: LostRuns): readonly RunRange[] {
   const limited = (Array.isArray(ranges) ? ranges : []).map((range) => ({

@@ -5,7 +5,7 @@ import { isCanceled, type State } from './state.ts';
 /** The notes that are small enough to keep for every schedule. */
 type KeptNotes = Pick<ScheduleAttempt, 'instance' | 'wasAborted'>;
 
-/** Returns the notes on the current attempt, or null. An older release leaves those of an earlier attempt in place. */
+/** Returns the notes on the current attempt, or null. A state that an older release stored can hold an earlier attempt's. */
 export function notesOf({ run, notes }: State): KeptNotes | null {
   const { attemptId, instance, wasAborted } = Object(notes);
   if (attemptId !== run?.attemptId || typeof instance !== 'string') return null;

@@ -52,8 +52,8 @@ describe('a replica whose schedules are all on ended pools', () => {
     await world.run(5 * TIMEOUT);
     expect(world.leader).toBe(script);
     expect(world.tokens).toHaveLength(1);
-    // Earlier releases know only `turn`.
-    expect(JSON.parse(world.record.value!)).toMatchObject({ hasJobs: false, turn: 'offered' });
+    expect(JSON.parse(world.record.value!)).toMatchObject({ hasJobs: false });
+    expect(JSON.parse(world.record.value!)).not.toHaveProperty('turn');
     const healthy = world.start();
     add(healthy, new MemoryRecord());
     await world.run(TIMEOUT);
