@@ -2,13 +2,15 @@ import { RaftError } from '../../core/errors.ts';
 import { deploymentOf } from '../../workarounds/mongo-topology.ts';
 import { abortable } from '../abortable.ts';
 import type { RecordCallOptions } from '../record.ts';
-import { errorOf, isCollationRejected, isDuplicateId, isJournalRejected } from './errors.ts';
+import { type Fetched, ValueCache } from '../value-cache.ts';
+import { errorOf, isCollationRejected, isDuplicateId, isJournalRejected, mayLackOperator } from './errors.ts';
+import { UNKNOWN_DIGEST, unlessDigestIs } from './projection.ts';
 
 export interface Collection {
   findOne(
     filter: object,
     options: object,
-  ): Promise<{ readonly _id: unknown; readonly value?: unknown } | null>;
+  ): Promise<{ readonly _id: unknown; readonly value?: unknown; readonly digest?: unknown } | null>;
   insertOne(document: object, options: object): Promise<unknown>;
   updateOne(filter: object, update: object, options: object): Promise<{ readonly matchedCount: number }>;
 }
@@ -30,6 +32,8 @@ const PLAIN_REPLY = { raw: false, promoteValues: true };
 export class MongoDocument {
   readonly #collection: Collection;
   readonly #id: string;
+  /** A brief outage looks like a missing operator, so the first pauses of the cache are short. */
+  readonly #cache = new ValueCache(mayLackOperator, { digestOf: () => UNKNOWN_DIGEST, minPlainReads: 1 });
   #acceptsCollation = true;
 
   constructor(collection: Collection, id: string) {
@@ -37,15 +41,24 @@ export class MongoDocument {
     this.#id = id;
   }
 
+  read(options: RecordCallOptions): Promise<string | null> {
+    return this.#cache.read((known) => this.#fetch(known, options));
+  }
+
   /**
    * Reads the document with the collection's own collation, which the `_id` index also uses. That collation
    * may treat two different spellings of an `_id` as equal. A document with the other spelling would make an
    * insert fail with a duplicate key, so the read must find that document and report the conflict.
    */
-  async read(options: RecordCallOptions): Promise<string | null> {
-    const document = await call(options, (common) => this.#find(common));
-    if (document === null) return null;
-    if (document._id === this.#id && typeof document.value === 'string') return document.value;
+  async #fetch(known: string | undefined, options: RecordCallOptions): Promise<Fetched> {
+    const fields = known === undefined ? {} : { projection: unlessDigestIs(known) };
+    const document = await call(options, (common) => this.#find({ ...common, ...fields }));
+    if (document === null) return undefined;
+    if (document._id === this.#id) {
+      const digest = typeof document.digest === 'string' ? document.digest : undefined;
+      if (typeof document.value === 'string') return { value: document.value, digest };
+      if (known !== undefined && digest === known) return { value: null, digest };
+    }
     const problem =
       document._id === this.#id
         ? 'holds other data'
@@ -97,6 +110,8 @@ export class MongoDocument {
         { $set: { value } },
         { ...options, ...collation },
       );
+      // The hash has only 64 bits. After a collision, reads would otherwise keep returning the rejected value.
+      if (reply.matchedCount !== 1) this.#cache.forget();
       return reply.matchedCount === 1;
     };
     if (!this.#acceptsCollation) return update({});

@@ -50,6 +50,15 @@ export function isJournalRejected(error: unknown): boolean {
   return mentions(error, /cannot use 'j' option/);
 }
 
+/**
+ * Whether a read may have failed because the server lacks an operator. Imitations of MongoDB share no error code
+ * for that, so any failure counts, unless the driver found no server to ask.
+ */
+export function mayLackOperator(error: unknown): boolean {
+  const { name }: ServerError = Object(error);
+  return name !== 'MongoServerSelectionError';
+}
+
 function isMisconfigured(error: unknown): boolean {
   const { code }: ServerError = Object(error);
   return MISCONFIGURED.includes(code) || (code === ATLAS_ERROR && mentions(error, ATLAS_DENIAL));
