@@ -3,6 +3,7 @@
 // `--fleet` measures a large service on raftbeat instead, with and without a record for its frequent schedules.
 import { execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import pg from 'pg';
+import { findMongo, startMongod } from '../support/servers/mongo.ts';
 import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.ts';
 import { startPostgres } from '../support/servers/postgres.ts';
 import type { Workload } from './database/service.ts';
@@ -17,8 +19,8 @@ import { Machine } from './report.ts';
 
 interface Database {
   readonly url: string;
-  /** Returns the number of bytes written to the WAL or the binary log so far. */
-  logBytes(): Promise<number>;
+  /** Returns the number of bytes written to the WAL or the binary log so far. MongoDB's log is not measured. */
+  logBytes?(): Promise<number>;
   end(): Promise<unknown>;
 }
 
@@ -62,6 +64,7 @@ const rows = await Promise.all(
         measure('pg-boss', postgres),
         measure('graphile-worker', postgres),
         measure('raftbeat', mysql),
+        measure('raftbeat', mongodb),
       ],
 );
 const { instances, daily, minutely } = values.fleet ? FLEET : QUIET;
@@ -86,7 +89,7 @@ async function measure(system: string, start: () => Promise<Database>, workload 
     let runs = 0;
     service.on('message', () => runs++);
     await delay(WARM_UP_MS);
-    const [before, logBefore] = [{ ...meter.bytes }, await database.logBytes()];
+    const [before, logBefore] = [{ ...meter.bytes }, (await database.logBytes?.()) ?? 0];
     runs = 0;
     await delay(Number(values.minutes) * 60_000);
     if (runs === 0) throw new Error(`${system} ran nothing`);
@@ -98,7 +101,7 @@ async function measure(system: string, start: () => Promise<Database>, workload 
       runs,
       'sent by the server': perDay(meter.bytes.sent - before.sent),
       received: perDay(meter.bytes.received - before.received),
-      log: perDay((await database.logBytes()) - logBefore),
+      ...(database.logBytes && { log: perDay((await database.logBytes()) - logBefore) }),
       ...(values.fleet && {
         record: workload.minutelyRecord,
         'sent as whole records': perDay(meter.bytes.sentInLongReplies - before.sentInLongReplies),
@@ -147,4 +150,13 @@ async function mysql(): Promise<Database> {
   const logBytes = async (): Promise<number> =>
     (await sql('SHOW BINARY LOGS')).reduce((sum, { File_size }) => sum + Number(File_size), 0);
   return { url, logBytes, end };
+}
+
+async function mongodb(): Promise<Database> {
+  const directory = mkdtempSync(join(tmpdir(), 'raftbeat-mongodb-'));
+  const server = await startMongod((await findMongo()) as string, directory);
+  return {
+    url: `mongodb://${server.address}/billing`,
+    end: () => server.end().then(() => rmSync(directory, { recursive: true })),
+  };
 }

@@ -63,6 +63,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     needs: [ETCD],
     short: ['--seconds', '9'],
   },
+  'registry-memory': { programs: ['registry-memory'], needs: [], short: ['--bytes', '1000'] },
   signing: { programs: ['signing', 'signing/member'], needs: [['redis-server']], short: ['--rounds', '2'] },
   schedules: {
     programs: ['schedules', 'schedules/member'],
@@ -95,7 +96,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     short: ['--minutes', '1'],
   },
   steps: {
-    programs: ['steps', 'steps/job'],
+    programs: ['steps', 'steps/job', 'steps/successor'],
     needs: [POSTGRES],
     needsRecordServers: true,
     short: ['--seconds', '3', '--steps', '500'],

@@ -29,7 +29,12 @@ const [cert, key] = ['server.crt', 'server.key'].map((name) => {
   chownSync(path, otherThanRoot().uid ?? -1, -1);
   return path;
 });
-const postgres = await startPostgres('ssl=on', `ssl_cert_file=${cert}`, `ssl_key_file=${key}`);
+const postgres = await startPostgres(
+  'max_connections=200',
+  'ssl=on',
+  `ssl_cert_file=${cert}`,
+  `ssl_key_file=${key}`,
+);
 const admin = new pg.Pool({ connectionString: postgres.url });
 await admin.query(`CREATE ROLE app LOGIN PASSWORD 'secret'; GRANT ALL ON SCHEMA public TO app`);
 await admin.end();
@@ -43,7 +48,7 @@ const urls = {
 try {
   const rows = values.steps.split(',').map(async (stepMs) => {
     const cells = Object.entries(urls).flatMap(([name, url]) =>
-      ['', 'reconnecting'].map(async (mode) => {
+      ['', 'reconnecting', 'contended'].map(async (mode) => {
         const job = fork(JOB, [url, stepMs, values.seconds, mode]);
         const [outcome] = await Promise.race([once(job, 'message'), once(job, 'exit')]);
         job.kill('SIGKILL');

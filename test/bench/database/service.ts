@@ -4,9 +4,10 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
+import { MongoClient } from 'mongodb';
 import pg from 'pg';
 import { inMysql } from 'raftbeat/mysql';
-import { inPostgres, Replica } from 'raftbeat/replicas';
+import { inMongo, inPostgres, Replica, type SharedRecord } from 'raftbeat/replicas';
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { endWithParent } from '../../support/parent.ts';
 
@@ -32,12 +33,23 @@ const loadRival = () =>
   import(pathToFileURL(createRequire(join(rivals, 'package.json')).resolve(system)).href);
 const onRun = async (): Promise<void> => void (isReady && process.send?.('run'));
 
-async function startRaftbeat(instance: number): Promise<void> {
+/** Creates an instance's database client, and returns a function that opens a record by its name. */
+function connect(instance: number): (name: string) => SharedRecord {
+  if (url.startsWith('mongodb:')) {
+    const collection = new MongoClient(url).db().collection('raftbeat');
+    return (name) => inMongo(collection, name);
+  }
+  if (url.startsWith('mysql:')) {
+    // Equal options would make the instances share one connection, and what it has read.
+    const options = { uri: url, connectAttributes: { instance: String(instance) } };
+    return (name) => inMysql(options, name);
+  }
   const pool = new pg.Pool({ connectionString: url }).on('error', () => {});
-  // Equal options would make the instances share one connection, and what it has read.
-  const options = { uri: url, connectAttributes: { instance: String(instance) } };
-  const open = (name: string) =>
-    url.startsWith('mysql:') ? inMysql(options, name) : inPostgres(pool, name, { schema: 'public' });
+  return (name) => inPostgres(pool, name, { schema: 'public' });
+}
+
+async function startRaftbeat(instance: number): Promise<void> {
+  const open = connect(instance);
   const raft = new Replica({ record: open('billing') });
   await raft.start();
   const record = open('billing-schedules');

@@ -1,31 +1,33 @@
 // Runs one leased attempt in synchronous steps, on an instance that has lost leadership. It sends its parent the
 // outcome. With `reconnecting`, its connections are closed once, 20 s into the run.
-import { readFileSync } from 'node:fs';
-import { connect, Socket } from 'node:net';
+// With `contended`, the next leader writes to the same record, for a schedule that is due every 2 s.
+import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
-import pg from 'pg';
-import { inMysql } from 'raftbeat/mysql';
-import { inPostgres, Replica } from 'raftbeat/replicas';
+import { Worker } from 'node:worker_threads';
+import { Replica } from 'raftbeat/replicas';
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { endWithParent } from '../../support/parent.ts';
+import { openRecord, sockets } from './record.ts';
 
 const [url = '', stepMs, seconds, mode] = process.argv.slice(2);
-const ssl = { ca: readFileSync('test/support/fixtures/tls/ca.crt', 'utf8') };
-const sockets: Socket[] = [];
-const track = (socket: Socket): Socket => sockets[sockets.push(socket) - 1] as Socket;
 const name = crypto.randomUUID();
-const record = url.startsWith('mysql:')
-  ? inMysql({ uri: url, ssl, stream: () => track(connect(Number(new URL(url).port), '127.0.0.1')) }, name)
-  : inPostgres(new pg.Pool({ connectionString: url, ssl, stream: () => track(new Socket()) }), name, {
-      schema: 'public',
-    });
+const record = openRecord(url, name);
+const lease = mode === 'contended' ? openRecord(url, `${name}-lease`) : new MemoryRecord();
 
 endWithParent();
-const raft = new Replica({ record: new MemoryRecord() }).on('warning', () => {}).on('error', () => {});
+let mayLead = true;
+const raft = new Replica({ record: lease, mayLead: () => mayLead });
+raft.on('warning', () => {}).on('error', () => {});
 await raft.elect();
 void schedule(raft, { name: 'export', cron: '@yearly', record }, async ({ signal }) => {
+  mayLead = mode !== 'contended';
   await raft.resign();
+  if (mode === 'contended')
+    await once(
+      new Worker(new URL('successor.mjs', import.meta.url), { workerData: { url, name } }),
+      'message',
+    );
   const startedAt = performance.now();
   const elapsed = (): number => Math.round((performance.now() - startedAt) / 1_000);
   let mustClose = mode === 'reconnecting';
