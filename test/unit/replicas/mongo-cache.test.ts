@@ -169,3 +169,10 @@ test('a read that has waited in vain for a server reports that, and does not wai
   server.failure = (isProjected) => (isProjected ? error : null);
   await expect(server.record.read(call)).rejects.toBe(error);
 });
+
+test('a plain read that fails is not repeated', async () => {
+  const server = new Server();
+  server.failure = () => new Error('not primary');
+  await expect(server.record.read(call)).rejects.toThrow('not primary');
+  expect(server.projected).toEqual([false]);
+});
