@@ -8,12 +8,16 @@
  * Then call any of the nodes, as in `curl -X POST 127.0.0.1:7002/close-books`.
  *
  * - Make the work idempotent. A call that timed out or lost its connection may have run, or may still be running.
+ * - A handover waits for the calls in progress, for up to `handoverMs`. Keep that option above your slowest call.
+ * - A leader that lacks a route, as in the deploy that adds it, must answer 503. The caller takes a 404 for the answer.
  * - Add your own authentication to both routes. The cluster's secret does not protect them.
  * - These nodes share the application's port, so the leader's id is also the address of its API. If your API has
  *   another port, change the URL in `callLeader`. On replicas, make the API's `host:port` the `label`.
  */
+import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { LeaderContext } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 
 /** Keep this above the duration of your slowest call. It ends the wait for a leader that hangs. */
@@ -45,16 +49,34 @@ async function callLeader(path: string): Promise<Reply> {
   }
 }
 
-async function closeBooks(): Promise<Reply> {
-  // The caller may know of a former leader, or of a new leader that has no lease yet. This route never forwards,
+const callsInProgress = new Set<Promise<Reply>>();
+let isAccepting = false;
+
+/** A job that keeps the next leader from starting until this leader's calls have ended. */
+async function acceptCalls({ signal }: LeaderContext): Promise<void> {
+  isAccepting = true;
+  if (!signal.aborted) await once(signal, 'abort');
+  isAccepting = false;
+  await Promise.allSettled(callsInProgress);
+}
+
+async function runAsLeader(handler: () => Promise<Reply>): Promise<Reply> {
+  // The caller may know of a former leader, or of a new leader that has no lease yet. This function never forwards,
   // so a call cannot go back and forth between two nodes.
-  if (!raft.isLeader()) return { status: 503, body: 'not the leader' };
+  if (!isAccepting || !raft.isLeader()) return { status: 503, body: 'not the leader' };
+  const call = handler();
+  callsInProgress.add(call);
+  return call.finally(() => callsInProgress.delete(call));
+}
+
+async function closeBooks(): Promise<Reply> {
   return { status: 200, body: `closed by ${raft.ip}` };
 }
 
 async function route({ method, url }: IncomingMessage): Promise<Reply> {
   if (method === 'POST' && url === '/close-books') return callLeader('/leader/close-books');
-  if (method === 'POST' && url === '/leader/close-books') return closeBooks();
+  if (method === 'POST' && url === '/leader/close-books') return runAsLeader(closeBooks);
+  if (url?.startsWith('/leader/')) return { status: 503, body: 'this release lacks the route' };
   return { status: 404, body: 'not found' };
 }
 
@@ -69,3 +91,4 @@ const raft = fromEnv({ http: { server } });
 await raft.start();
 const { PORT = '7001', HOST = '127.0.0.1' } = process.env;
 server.listen(Number(PORT), HOST, () => console.log(`listening on ${HOST}:${PORT}`));
+await raft.whileLeader(acceptCalls, { name: 'calls' });

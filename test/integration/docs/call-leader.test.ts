@@ -43,6 +43,52 @@ test.concurrent.for(['SIGKILL', 'SIGSTOP'] as const)(
   },
 );
 
+test.concurrent('a handover waits for the call in progress, and passes later calls on', async ({
+  expect,
+}) => {
+  await using workspace = await Workspace.create();
+  // After SIGHUP, a call lasts until 1 s after SIGUSR2, which is far longer than a handover that does not wait.
+  const work = `
+    console.log('began');
+    if (isSlow) await new Promise((done) => process.once('SIGUSR2', () => setTimeout(done, 1_000)));`;
+  const prelude = `
+    let isSlow = false;
+    process.on('SIGHUP', () => { isSlow = true; console.log('slow'); });`;
+  const code = retryingFor(PATIENCE_MS)
+    .replace(/(?<=ATTEMPT_TIMEOUT_MS = )[\d_]+/, String(PATIENCE_MS))
+    .replace('fromEnv({', `$& handoverMs: ${PATIENCE_MS},`)
+    .replace('return { status: 200', `${work} $&`);
+  const nodes = await start(workspace, `${prelude}\n${code}`);
+  const first = await post(nodes[0]!.ip);
+  const leader = nodes.find(({ ip }) => first === `200 closed by ${ip}`);
+  const follower = nodes.find((node) => node !== leader);
+  assert(leader && follower, first);
+  leader.run.signal('SIGHUP');
+  await leader.run.says(/slow/);
+
+  const slow = post(follower.ip);
+  await leader.run.says(/slow\nbegan/);
+  leader.run.signal('SIGTERM');
+  const status = () => fetch(`http://${leader.ip}/raft/is-leader`).then(({ status }) => status);
+  await expect.poll(status, { timeout: PATIENCE_MS }).toBe(503);
+  expect(await post(leader.ip, '/leader/close-books')).toBe('503 not the leader');
+  const later = post(follower.ip);
+  leader.run.signal('SIGUSR2');
+
+  expect(await slow).toBe(`200 closed by ${leader.ip}`);
+  const survivors = nodes.filter((node) => node !== leader);
+  expect(survivors.map(({ ip }) => `200 closed by ${ip}`)).toContain(await later);
+});
+
+test.concurrent('a leader route that this release lacks answers 503, so that callers retry', async ({
+  expect,
+}) => {
+  await using workspace = await Workspace.create();
+  const [node] = await start(workspace, RECIPE, 1);
+  expect(await post(node!.ip, '/leader/open-books')).toMatch(/^503 /);
+  expect(await post(node!.ip, '/open-books')).toBe('404 not found');
+});
+
 test.concurrent("a call is retried after status 503, but not after the handler's error", async ({
   expect,
 }) => {
