@@ -48,7 +48,7 @@ export class UnknownPeerDetector {
     const ifWiped = mayBeWiped && members.length === 1 ? `. ${IF_WIPED}` : '';
     this.#warn(
       `${sender} is sending requests but is not a member: it ${describeMembers(request)}; this node lists ${members.join(', ')}. ` +
-        `Stop it, or give all members the same list${ifWiped}`,
+        `If you are adding it, or it belongs to this cluster, give all members the same list. Otherwise, stop it${ifWiped}`,
     );
   }
 

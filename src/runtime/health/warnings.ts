@@ -76,8 +76,9 @@ export interface RaftWarning {
    *   or port.
    * - `STOP_DELAYED`: `stop()` is waiting for the transport's `stop()`, for the store, or for a scheduled run
    *   that has a run lease to end or store its result. With a logger, the wait for its end is logged as information instead.
-   * - `STRANGER`: a node that is not in the member list is sending requests, or another elector holds a
-   *   replica's Kubernetes Lease.
+   * - `STRANGER`: a node that is not in the member list is sending requests, which is normal while you add it.
+   *   While it leads, a node without a registry neither leads nor votes. Or another elector holds a replica's
+   *   Kubernetes Lease.
    * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an
    *   unexpanded variable. Or `runLeaseMs` is below two election timeouts.
    *   Or a transport, dashboard or metrics exporter is probably set up incorrectly.

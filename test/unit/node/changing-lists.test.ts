@@ -73,6 +73,17 @@ describe.each(['node', 'group'] as const)('with a static member list, a %s', (ki
     expect(cluster.health(A)).toMatchObject({ ok: true, nonVoting: [] });
   });
 
+  test('that does not list a new node yet advises finishing the change', async () => {
+    const { cluster, follower } = await running(ALL);
+    await cluster.start([X], { members: [...ALL, X] });
+    await cluster.world.advance(20 * L);
+    expect(cluster.messages(follower, 'STRANGER')).toEqual([
+      expect.stringMatching(
+        /^x:1 is sending .*\. If you are adding it, or it belongs to this cluster, give all members the same list\. Otherwise, stop it$/,
+      ),
+    ]);
+  });
+
   test('that yields still waits after a restart', async () => {
     const { cluster } = await running([A]);
     await listByMistake(cluster, A);

@@ -31,9 +31,9 @@ test('UnknownPeerDetector warns about at most 20 unknown peers', () => {
 });
 
 test.each([
-  [['a'], true, /the same list\. If this node belonged to that cluster and has lost its store/],
-  [['a', 'b'], true, /the same list$/],
-  [['a'], undefined, /the same list$/],
+  [['a'], true, /stop it\. If this node belonged to that cluster and has lost its store/],
+  [['a', 'b'], true, /Otherwise, stop it$/],
+  [['a'], undefined, /Otherwise, stop it$/],
 ])(
   'the warning suspects a lost store only on a node that may have founded a cluster alone (%j, %s)',
   (members, mayBeWiped, ending) => {
