@@ -4,7 +4,8 @@
  *
  *     DATABASE_URL=postgres://localhost/billing node examples/recipes/roles.ts
  *
- * - Register all of a role's jobs in a process, or none. A process without any yields to one that has them.
+ * - Start a role only in the processes that register all of its jobs, or give the others `priority: 0`. A process
+ *   without jobs yields, but it leads while the workers are down, so `NO_LEADER` would not report that.
  * - Store the highest fencing token per role. With one stored token, the highest would lock the other roles out.
  * - A job that changes its role has two leaders during that deploy. Remove a `whileLeader` job in one deploy, and
  *   add it in the next. Do not let a schedule keep its old `record`. Register it in both roles, and switch at a

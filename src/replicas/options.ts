@@ -22,9 +22,9 @@ export interface ReplicaOptions
    */
   readonly label?: string | undefined;
   /**
-   * With 0, this replica follows the leader and can control schedules, but never leads. Use it for processes
-   * that register jobs which they must not run. A replica without jobs yields to one with jobs by itself. The only
-   * other value is 1, because replicas have no ranking.
+   * With 0, this replica follows the leader and can control schedules, but never leads. Use it for every
+   * process that must not run jobs, so that `NO_LEADER` reports when all workers are down. The only other value
+   * is 1, because replicas have no ranking.
    *
    * With 0, do not await `elect()`, which waits until the replica stops.
    * @default 1

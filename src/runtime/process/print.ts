@@ -1,4 +1,5 @@
-// Every line that the library prints goes through this file, so that a failed write cannot end the process.
+// Every line that the library prints goes through this file, so that a failed write does not end the process.
+// A worker thread is not protected, because its output is written by the main thread's stream.
 import { ownProcess, type StandardStream } from './own-process.ts';
 
 /** How often a stream with a backlog is checked for the end of its writes. */
