@@ -1,0 +1,39 @@
+// Runs the recipe that gives each attempt a span.
+import { SpanStatusCode, trace } from '@opentelemetry/api';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { traced } from '../../examples/recipes/traced.ts';
+import { elected } from '../support/schedules/service.ts';
+
+test('each attempt gets a root span that lasts until it ends, and a failed run is still retried', async () => {
+  const service = await elected('replicas');
+  const spans: object[] = [];
+  function startActiveSpan(name: string, options: object, job: (span: object) => unknown): unknown {
+    const startedAt = service.world.now;
+    const seen = { name, ...options };
+    return job({
+      recordException: (error: Error) => Object.assign(seen, { error: error.message }),
+      setStatus: (status: object) => Object.assign(seen, { status }),
+      end: () => spans.push({ ...seen, ms: service.world.now - startedAt }),
+    });
+  }
+  const getTracer = vi.spyOn(trace, 'getTracer').mockReturnValue({ startActiveSpan } as never);
+  onTestFinished(() => getTracer.mockRestore());
+
+  const job = traced('report', async ({ attempt }) => {
+    await service.leader.work(200);
+    if (attempt === 1) throw new Error('no printer');
+  });
+  // Virtual time starts at 22:13:20.
+  await service.add({ cron: '14 22 * * *' }, job).runTo(50);
+
+  const span = (attempt: number) => ({
+    name: 'report',
+    root: true,
+    attributes: { 'run.scheduled_at': expect.stringContaining('T22:14:00.000Z'), 'run.attempt': attempt },
+    ms: 200,
+  });
+  expect(spans).toEqual([
+    { ...span(1), error: 'no printer', status: { code: SpanStatusCode.ERROR } },
+    span(2),
+  ]);
+});
