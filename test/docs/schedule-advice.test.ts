@@ -1,6 +1,8 @@
 // Checks the manual's advice about schedules on three instances, on virtual time.
+import { Cron } from 'croner';
 import { describe, expect, test } from 'vitest';
 import { elected, Service } from '../support/schedules/service.ts';
+import { readDocument } from './documents.ts';
 
 test('a time that differs between the instances runs a job twice', async () => {
   // Virtual time starts at 22:13:20.
@@ -12,6 +14,28 @@ test('a time that differs between the instances runs a job twice', async () => {
   await service.runTo(110);
   expect(service.ticks).toEqual([40, 100]);
 });
+
+test('schedules with different expressions overlap at a time that matches both', async () => {
+  const service = await elected('replicas');
+  service.add({ name: 'even', cron: '*/2 * * * *' }, (_, instance) => instance.work(5_000));
+  service.add({ name: 'late', cron: '14,15 22 * * *' }, (_, instance) => instance.work(5_000));
+  await service.runTo(41);
+  expect(service.ticks).toEqual([40, 40]);
+  await service.runTo(170);
+  expect(service.ticks).toEqual([40, 40, 100, 160]);
+});
+
+test.for(['UTC', 'Europe/Berlin', 'Pacific/Auckland', 'America/Los_Angeles'])(
+  'the condition for every second Sunday keeps its rhythm through new years and daylight saving in %s',
+  (timeZone) => {
+    const { text } = readDocument('src/docs/scheduling.md');
+    const [, cron = '', condition] = /Every second Sunday of `(.+?)` \| `(.+?)`/.exec(text) ?? [];
+    const isSkipped = new Function('scheduledAt', `return ${condition}`);
+    const sundays = new Cron(cron, { timezone: timeZone }).nextRuns(120, new Date('2026-12-01'));
+    const skipped = sundays.map((sunday) => isSkipped(sunday));
+    expect(skipped).toEqual(sundays.map((_, week) => (week % 2 === 0 ? skipped[0] : !skipped[0])));
+  },
+);
 
 describe('when the database is down', () => {
   async function runningService(options: object = {}) {
