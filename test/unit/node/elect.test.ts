@@ -18,7 +18,9 @@ test('elect() resolves only on the elected node, and returns the term as the fen
 
 test('elect() on the leader returns the current leadership signal, and resign() aborts that signal', async () => {
   const cluster = new NodeCluster();
-  const { leader } = await cluster.elect();
+  const { leader, followers } = await cluster.elect();
+  // A successor without work would hand leadership back to the pending call.
+  for (const { node } of followers) void node.whileLeader(() => {});
   const [one, two] = [await leader.node.elect(), await leader.node.elect()];
   expect(one.signal).toBe(two.signal);
   const resigned = leader.node.resign();

@@ -41,7 +41,7 @@ function setUp() {
     clock: { now: () => state.now, wallNow: () => 0, setTimer, afterMail() {} },
     warn: ({ message }) => state.warnings.push(message),
     policy,
-    idlePolicy: { hasJobs: true, knowsOfJobs: true, isIdle: false, areSchedulesBlocked: () => false },
+    idlePolicy: { hasJobs: true, knowsOfJobs: true, isIdle: false },
   };
   const lease = new RecordLease(options);
   /**
