@@ -27,6 +27,8 @@ export interface HostedSchedule {
   attempts(): readonly ScheduleAttempt[];
   /** Returns the schedule's entry for `health.jobFaults`, even if that list is full. It may quote an error. */
   fault(): JobFault | null;
+  /** See `ScheduleReport.lostRunCount`. Returns 0 if no run is lost. */
+  lostRunCount?(): number;
   /** Returns why the state cannot be read, which may quote an error. */
   unreadable?(): UnreadableState | null;
   /** See `cancelRun` in `raftbeat/schedule`. */
