@@ -231,7 +231,7 @@ export interface ScheduleStatus {
   readonly cron: string;
   readonly timeZone: string;
   readonly lastRun: ScheduleRunStatus | null;
-  /** When the last successful attempt finished. */
+  /** When the last successful attempt finished. A canceled run does not count, even if its job returned. */
   readonly lastSuccessAtMs: number | null;
   /** When the next run is due. It is in the past while the schedule is behind, and null during a pause. */
   readonly nextRunAtMs: number | null;

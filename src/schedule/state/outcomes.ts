@@ -5,18 +5,18 @@ import { isCanceled, type Run, type State } from './state.ts';
 
 /**
  * Records the latest attempt. Also updates `loss` if the run has succeeded, or has failed for good. A canceled
- * run is neither retried nor lost, and it makes up for no other, even if its job returns.
+ * run is neither retried nor lost. Even if its job returns, it makes up for no other, and is not the last success.
  */
 export function withRun(state: State, run: Run, calendar: Calendar): State {
   const { loss } = state;
+  if (isCanceled(state, run)) return { ...state, run: withoutRetry(run) };
   if (run.result === 'succeeded')
     return {
       ...state,
       run,
       lastSuccessAtMs: run.finishedAtMs,
-      loss: loss === undefined || isCanceled(state, run) ? loss : lossAfterSuccess(loss, run, calendar),
+      loss: loss && lossAfterSuccess(loss, run, calendar),
     };
-  if (isCanceled(state, run)) return { ...state, run: withoutRetry(run) };
   if (run.result === 'running' || run.retryAtMs !== null) return { ...state, run };
   return { ...state, run, loss: lossAfterFailure(loss, run, calendar) };
 }
