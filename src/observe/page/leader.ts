@@ -38,7 +38,7 @@ function forgetLeader({ isRunning }: Report): void {
 export function isServedByTransport({ instance, kind }: Report): boolean {
   const url = `${location.protocol}//${instance}`;
   const isSamePort = URL.canParse(url) && new URL(url).port === location.port;
-  return kind === 'node' && location.pathname.endsWith('/ui') && isSamePort;
+  return kind === 'node' && /\/ui\/?$/.test(location.pathname) && isSamePort;
 }
 
 function showRole([role, tone]: Label): void {

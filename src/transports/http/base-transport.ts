@@ -264,6 +264,7 @@ export abstract class BaseHttpTransport implements Transport {
   #typeOf(req: IncomingMessage): string | null {
     const pathname = pathnameOf(req);
     if (pathname === this.path) return '';
+    if (pathname === `${this.path}/ui/`) return 'ui';
     return pathname.startsWith(`${this.path}/`) ? pathname.slice(this.path.length + 1) : null;
   }
 }

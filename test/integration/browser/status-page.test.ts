@@ -81,6 +81,13 @@ async function until(page: Page, selector: string, hasText: RegExp, hasNotText?:
 const texts = (page: Page, selector: string): Promise<string[]> => page.locator(selector).allInnerTexts();
 
 describe('The status page', () => {
+  test('works with a trailing slash, and links to the leader', async () => {
+    const { leader, followers } = await cluster();
+    const { page, faults } = await openStatusPage(followers[0].ip, '/');
+    expect(faults).toEqual([]);
+    expect(await page.getAttribute('#leader a', 'href')).toBe(`http://${leader.ip}/raft/ui/`);
+  });
+
   test('shows the leader, term, lease, nodes and leader history', async () => {
     const { leader, followers } = await cluster({ registry: true });
     await leader.publish('k', 1);
