@@ -42,7 +42,7 @@ export const schedules: Command = {
 With a token or --header, URL is that of a dashboard, such as https://example.com/jobs. Actions then require \`controls: true\`.
 A remote dashboard's URL with neither a scheme nor a port uses HTTPS.
 
-  --run-now         request an extra run of NAME
+  --run-now         request an extra run of NAME; its success clears the alarm for lost runs, but redoes none
   --run-again TIME  request the run of NAME that was due at TIME, such as 2026-01-10T03:00:00Z; the time zone is required
                     With either, another run that waits for a retry gets its remaining attempts first, without their long delays.
   --cancel TIME     abort the signal of the run of NAME that was due at TIME, and do not retry it

@@ -1,7 +1,8 @@
 // A schedule as the dashboard and the admin command see it.
 import type { HostedSchedule, RerunOptions } from '../runtime/jobs/schedule-host.ts';
+import { rangesOf } from '../wire/lost-runs.ts';
 import type { JobFault, ScheduleAttempt, ScheduleStatus } from '../wire/metrics-reply.ts';
-import type { UnreadableState } from '../wire/schedules.ts';
+import { MAX_COUNTED_RUNS, type UnreadableState } from '../wire/schedules.ts';
 import { storeCancel } from './cancel.ts';
 import type { ScheduleControl } from './control.ts';
 import type { Registration } from './registration.ts';
@@ -9,6 +10,7 @@ import { blockedFault } from './reporting/overdue.ts';
 import { statusOf, unreadableOf } from './reporting/status.ts';
 import { runAgain } from './run-again.ts';
 import { attemptsOf } from './state/recent.ts';
+import { countRuns } from './state/run-ranges.ts';
 
 export interface HostedParts extends Pick<HostedSchedule, 'namePrefix' | 'fault'> {
   readonly control: () => ScheduleControl;
@@ -19,6 +21,8 @@ export class Hosted implements HostedSchedule {
   readonly fault: () => JobFault | null;
   readonly #schedule: Registration;
   readonly #control: () => ScheduleControl;
+  /** The last count of lost runs, because an open page asks for it every second. */
+  #counted = { key: '', count: 0 };
 
   constructor(schedule: Registration, { namePrefix, fault, control }: HostedParts) {
     this.namePrefix = namePrefix;
@@ -37,6 +41,15 @@ export class Hosted implements HostedSchedule {
 
   attempts(): readonly ScheduleAttempt[] {
     return attemptsOf(this.#schedule.seen.state, this.#schedule.leaderTerm());
+  }
+
+  lostRunCount(): number {
+    const { seen, calendar } = this.#schedule;
+    const ranges = seen.state.loss === undefined ? [] : rangesOf(seen.state.loss);
+    const key = JSON.stringify(ranges);
+    if (key !== this.#counted.key)
+      this.#counted = { key, count: countRuns(ranges, calendar, MAX_COUNTED_RUNS) };
+    return this.#counted.count;
   }
 
   unreadable(): UnreadableState | null {

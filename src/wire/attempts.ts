@@ -11,6 +11,14 @@ interface Runs extends Pick<ScheduleReport, 'attempts' | 'lastRun'> {
   readonly lostRuns?: LostRuns | undefined;
 }
 
+/** Stands in for the instance of a canceled attempt that neither the history nor the notes have kept. */
+export const UNKNOWN_INSTANCE = 'unknown';
+
+/** Returns " on web-1", or an empty string if the instance is unknown. */
+export function onInstance({ instance }: ScheduleAttempt): string {
+  return instance === UNKNOWN_INSTANCE ? '' : ` on ${instance}`;
+}
+
 /** Whether the attempt has ended, and may have left work undone. */
 export function isIncomplete({ result, wasAborted }: Outcome): boolean {
   return wasAborted === true || !['succeeded', 'running', 'pending'].includes(result);

@@ -19,6 +19,9 @@ const MAX_NAME_LENGTH = 2_000;
 /** How many `whileLeader` jobs an instance lists. A host can have thousands, too many for a reply. */
 export const MAX_LISTED_JOBS = 100;
 
+/** Where `lostRunCount` stops, because each scheduled time has to be computed. */
+export const MAX_COUNTED_RUNS = 100;
+
 export type ScheduleAction = 'runNow' | 'pause' | 'resume';
 
 /** Asks for a report or, with `action`, changes a schedule. */
@@ -60,6 +63,8 @@ export interface ScheduleReport extends ScheduleStatus {
   readonly fault: JobFault | null;
   /** The recent attempts, oldest first. */
   readonly attempts: readonly ScheduleAttempt[];
+  /** The number of `lostRuns`, or 100 if there are more. */
+  readonly lostRunCount?: number;
   /** Set while the instance cannot read the schedule's state. */
   readonly unreadable?: UnreadableState;
 }

@@ -8,12 +8,14 @@ import {
   elapsedMsOf,
   lastAttemptOf,
   type Outcome,
+  onInstance,
   outcomeOfRun,
   runningAttemptOf,
   sequelOf,
   troubledRunsOf,
 } from '../../wire/attempts.ts';
 import type { JobFault, ScheduleAttempt } from '../../wire/metrics-reply.ts';
+import { describeNoJobs } from '../../wire/no-jobs.ts';
 import { describeRecentLoss } from '../../wire/recent-loss.ts';
 import { type ActionReply, MAX_LISTED_JOBS, type ScheduleReport } from '../../wire/schedules.ts';
 import { describeUnreadable } from '../../wire/unreadable.ts';
@@ -59,11 +61,12 @@ export function describeList(report: Report): string {
     ...schedules.flatMap(problemsOf),
     ...jobFaults.map((fault) => describeJobFault(instance, fault)),
   ];
+  const noJobs = describeNoJobs(report);
   return paragraphs(
     lines(headline(report)),
     table(['SCHEDULE', 'STATE', 'LAST RUN', 'RESULT', 'NEXT RUN'], rows) ||
       lines(report.isRunning ? `No schedule is registered on ${instance}.` : 'The schedules are unknown.'),
-    table(['JOB', 'STATE', 'INSTANCE'], jobRows),
+    noJobs === null ? table(['JOB', 'STATE', 'INSTANCE'], jobRows) : `${noJobs}.`,
     jobs.length < MAX_LISTED_JOBS ? '' : `Only the first ${MAX_LISTED_JOBS} jobs are listed.`,
     lines(...problems),
     schedules.length === 0 ? '' : "Add a schedule's name to the command to see its attempts and errors.",
@@ -127,7 +130,7 @@ function lastResultOf(schedule: ScheduleReport): string {
   const { lastRun } = schedule;
   if (!lastRun) return '-';
   const attempt = runningAttemptOf(schedule) ?? lastAttemptOf(schedule);
-  return attempt === undefined ? resultOf(lastRun) : `${resultOf(attempt)} on ${attempt.instance}`;
+  return attempt === undefined ? resultOf(lastRun) : resultOf(attempt) + onInstance(attempt);
 }
 
 function resultOf(outcome: Outcome): string {

@@ -1,7 +1,7 @@
 import { describeAbortedReturn, outcomeOfRun } from '../../wire/attempts.ts';
-import type { ScheduleReport } from '../../wire/schedules.ts';
+import { MAX_COUNTED_RUNS, type ScheduleReport } from '../../wire/schedules.ts';
 import { find, show } from './dom.ts';
-import { inTimeZone, moment } from './format.ts';
+import { count, inTimeZone, moment } from './format.ts';
 import { post } from './server.ts';
 import { showResult } from './toast.ts';
 
@@ -66,7 +66,7 @@ function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Word
       return {
         verb: 'Run now',
         question: `Run ${name} now?`,
-        effect: `The leader starts an extra run for the current time, after any run in progress. ${HURRIES_RETRIES}`,
+        effect: `The leader starts an extra run for the current time, after any run in progress. ${HURRIES_RETRIES}${describeClearedLoss(schedule)}`,
         done: `Requested a run of ${name}.`,
       };
     case 'runAgain': {
@@ -115,6 +115,13 @@ function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Word
         done: `Resumed ${name}.`,
       };
   }
+}
+
+function describeClearedLoss({ lostRuns, lostRunCount }: ScheduleReport): string {
+  if (lostRuns === undefined) return '';
+  const runs = lostRunCount === undefined ? 'the lost runs' : count(lostRunCount, 'lost run');
+  const more = lostRunCount === MAX_COUNTED_RUNS ? ' or more' : '';
+  return ` If the extra run succeeds, it clears the alarm for ${runs}${more}, but redoes none. To redo a lost run, go back and choose “Run again”.`;
 }
 
 function confirm(question: string, effect: string, verb: string): Promise<boolean> {

@@ -36,7 +36,8 @@ export function troubleOf(schedule: ScheduleReport): Label | null {
   const { fault, lastRun } = schedule;
   const last = lastOutcomeOf(schedule);
   if (fault?.state === 'hung') return ['hung', 'bad'];
-  if (fault?.state === 'failed') return [last !== null && isIncomplete(last) ? 'failed' : 'run lost', 'bad'];
+  const hasFailed = last !== null && isIncomplete(last) && cancelStateOf(last) === null;
+  if (fault?.state === 'failed') return [hasFailed ? 'failed' : 'run lost', 'bad'];
   if (cancelingAttemptOf(schedule) !== undefined) return ['canceling', 'fair'];
   if (typeof lastRun?.retryAtMs === 'number') return ['retrying', 'fair'];
   if (fault !== null) return ['late', 'fair'];
@@ -60,9 +61,9 @@ export function labelsOf(schedule: ScheduleReport): readonly Label[] {
   const status = statusOf(schedule);
   const labels = [status];
   const last = lastOutcomeOf(schedule);
-  const isRunning =
-    last !== null && outcomeOf(last) === OUTCOMES.running && schedule.unreadable === undefined;
-  if (isRunning && status !== OUTCOMES.running) labels.push(OUTCOMES.running);
+  const isRunOrCancel = last !== null && (last.result === 'running' || cancelStateOf(last) !== null);
+  if (isRunOrCancel && schedule.unreadable === undefined && outcomeOf(last)[0] !== status[0])
+    labels.push(outcomeOf(last));
   if (last !== null && sequelOf(last) === 'retry canceled') labels.push(['retry canceled', 'fair']);
   if (schedule.pausedAtMs !== undefined && status !== PAUSED) labels.push(PAUSED);
   return labels;

@@ -1,3 +1,4 @@
+import { describeNoJobs } from '../../wire/no-jobs.ts';
 import { MAX_LISTED_JOBS, type ScheduleReport } from '../../wire/schedules.ts';
 import type { InstanceFault, View } from './answers.ts';
 import { labelsOf, troubleOf } from './diagnosis.ts';
@@ -37,18 +38,21 @@ function showVerdict({ report, schedules, unreadable, instances }: View, trouble
     !isLeaderless && describeAttention(troubledMembersOf(members).length, 'member'),
   ].filter(Boolean);
   const waiting = isHandingOver(report) ? 'Handing over leadership' : 'Waiting for a leader';
+  const noJobs = describeNoJobs(report);
   // Another instance may know of a failed job, or of a lost run that a success cleared before this one read it.
   const calm =
     members?.failuresTolerated === null
       ? 'The members’ state is unknown'
-      : 'No problems seen by this instance';
-  show('verdict', alarms.join('; ') || (isLeaderless ? waiting : calm));
+      : (noJobs ?? 'No problems seen by this instance');
+  const verdict = alarms.join('; ') || (isLeaderless ? waiting : calm);
+  show('verdict', verdict);
   find('verdict').classList.toggle('alarm', alarms.length > 0);
   show('unreadable', ...unreadable.map((text) => html('p', 'error', text)));
   const tally = new Map<string, number>();
   for (const status of schedules.map(describeLabels)) tally.set(status, (tally.get(status) ?? 0) + 1);
   const parts = [...tally].sort().map(([status, times]) => `${number(times)} ${status}`);
   const sentences = [
+    noJobs !== null && noJobs !== verdict && `${noJobs}.`,
     schedules.length === 0
       ? 'No schedules are registered.'
       : `${count(schedules.length, 'schedule')}: ${parts.join(', ')}.`,

@@ -4,9 +4,11 @@ import {
   canRunAgain,
   describeAbortedReturn,
   elapsedMsOf,
+  onInstance,
   runningAttemptOf,
   sequelOf,
   troubledRunsOf,
+  UNKNOWN_INSTANCE,
 } from '../../wire/attempts.ts';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.ts';
 import { describeRecentLoss } from '../../wire/recent-loss.ts';
@@ -99,7 +101,7 @@ function describeLastRun(schedule: ScheduleReport, { nowMs, isOutdated }: RowOpt
   const distance = relative(lastRun.startedAtMs, nowMs);
   if (unreadable !== undefined) return `${distance}, or later`;
   const running = runningAttemptOf(schedule);
-  return running === undefined ? distance : `running on ${running.instance} since`;
+  return running === undefined ? distance : `running${onInstance(running)} since`;
 }
 
 interface Next {
@@ -163,7 +165,7 @@ function drawTrouble(schedule: ScheduleReport, { controls, errors, isOutdated }:
       html(
         'p',
         '',
-        `An operator canceled the run, but its job on ${canceling.instance} has not been seen to end. If this lasts, the job ignores its signal or that instance has died; see "Stop a harmful run" in operating-schedules.md.`,
+        `An operator canceled the run, but its job${onInstance(canceling)} has not been seen to end. If this lasts, the job ignores its signal or its instance has died; see "Stop a harmful run" in operating-schedules.md.`,
       ),
     last?.wasAborted === true && html('p', '', describeAbortedReturn(last)),
     ...items,
@@ -173,14 +175,14 @@ function drawTrouble(schedule: ScheduleReport, { controls, errors, isOutdated }:
 /** Every failure has an error, so if a report with errors lacks it, the history did not store it. */
 function drawError({ error, result, instance }: ScheduleAttempt, explainsAbsence: boolean): Child {
   if (error !== undefined) return html('code', 'error', error);
-  const note = `The error is not in the history; see the log of ${instance}. Either space is short, or the history option omits errors, as it does by default in a registry without a secret.`;
+  const note = `The error is not in the history; see the log of ${instance === UNKNOWN_INSTANCE ? 'each instance' : instance}. Either space is short, or the history option omits errors, as it does by default in a registry without a secret.`;
   return explainsAbsence && (result === 'failed' || result === 'timedOut') && html('p', '', note);
 }
 
 function summaryOf(attempt: ScheduleAttempt): string {
-  const { finishedAtMs, startedAtMs, instance } = attempt;
+  const { finishedAtMs, startedAtMs } = attempt;
   const duration = finishedAtMs === null ? '' : ` after ${short(Math.max(0, finishedAtMs - startedAtMs))}`;
-  const summary = `attempt ${attempt.attempt} ${outcomeOf(attempt)[0]} on ${instance}${duration}`;
+  const summary = `attempt ${attempt.attempt} ${outcomeOf(attempt)[0]}${onInstance(attempt)}${duration}`;
   return [summary, sequelOf(attempt)].filter(Boolean).join(', ');
 }
 
@@ -210,18 +212,17 @@ function drawDetails(schedule: ScheduleReport, options: RowOptions): Element {
   );
 }
 
-/** The state counts a return after an abort as a success, but the row calls that attempt canceled or aborted. */
+/** The state counts a return after an abort as a success, but the row calls that attempt aborted. */
 function describeLastSuccess(
   { attempts, lastSuccessAtMs, timeZone }: ScheduleReport,
   { isOutdated }: RowOptions,
 ): string {
   if (lastSuccessAtMs === null) return `Last success: ${isOutdated ? 'unknown' : 'never'}`;
   const time = moment(lastSuccessAtMs, timeZone);
-  const aborted = attempts.find(
+  const isAborted = attempts.some(
     ({ wasAborted, finishedAtMs }) => wasAborted && finishedAtMs === lastSuccessAtMs,
   );
-  if (aborted === undefined) return `Last success: ${time}`;
-  return `Last return: ${time}, after ${aborted.wasCanceled ? 'a cancel' : 'an abort'}`;
+  return isAborted ? `Last return: ${time}, after an abort` : `Last success: ${time}`;
 }
 
 function drawAttempt(

@@ -41,7 +41,9 @@ export function redactJobErrors<Reply extends { readonly health: Health }>(reply
 }
 
 export function redactFault(fault: JobFault): JobFault {
-  return { ...fault, message: "see this node's log" };
+  // Every node lists the faults of a schedule, wherever it ran, except for a hung job.
+  const isLocal = fault.schedule === undefined || fault.state === 'hung';
+  return { ...fault, message: isLocal ? "see this node's log" : "see every node's log" };
 }
 
 /**

@@ -18,7 +18,7 @@ export function viewOf(kind: JobsReport['kind'], all: RaftMetrics | HostMetrics)
 /** @param errors whether the client may see the texts of errors */
 export function reportOf(
   { metrics, jobFaults, ...view }: InstanceView,
-  schedules: readonly Pick<HostedSchedule, 'status' | 'attempts' | 'fault' | 'unreadable'>[],
+  schedules: readonly Pick<HostedSchedule, 'status' | 'attempts' | 'fault' | 'lostRunCount' | 'unreadable'>[],
   nowMs: number,
   errors: boolean,
 ): JobsReport {
@@ -34,10 +34,12 @@ export function reportOf(
     schedules: schedules.map((schedule): ScheduleReport => {
       const fault = schedule.fault();
       const unreadable = schedule.unreadable?.();
+      const lostRunCount = schedule.lostRunCount?.() ?? 0;
       return {
         ...schedule.status(),
         fault: fault && shown(fault),
         attempts: schedule.attempts().map(shownAttempt),
+        ...(lostRunCount > 0 && { lostRunCount }),
         ...(unreadable && { unreadable: errors ? unreadable : { wasRead: unreadable.wasRead } }),
       };
     }),

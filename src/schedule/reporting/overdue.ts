@@ -144,20 +144,22 @@ export class OverdueWatch {
 }
 
 /**
- * Returns the fault of a run that has waited too long for an attempt on any instance, judging by the stored times.
- * Only the leader warns of that wait, but an operator may be looking at a follower.
+ * Returns the fault of a run that has waited too long for a leader, or for an attempt on any instance, judging by the
+ * stored times. `OverdueWatch` reports neither on a follower, but an operator may be looking at one.
  */
 export function blockedFault(schedule: Registration): JobFault | null {
-  const { name, seen, clock, failoverMs, activation, reports } = schedule;
+  const { name, seen, clock, failoverMs, activation, reports, leaderTerm } = schedule;
   const { run, requestedRunAtMs = -Infinity } = seen.state;
-  if (run?.result !== 'running' || activation.isStandby || schedule.isOver()) return null;
+  const isRunning = run?.result === 'running';
+  if ((!isRunning && leaderTerm() !== null) || activation.isStandby || schedule.isOver()) return null;
+  const startedAtMs = run?.startedAtMs ?? 0;
   // The time of a request is stored only if it is for the current time.
-  const dueMs = Math.min(seen.nextDueMs, requestedRunAtMs > run.startedAtMs ? requestedRunAtMs : Infinity);
-  const waitedMs = clock.wallNow() - Math.max(dueMs, run.startedAtMs);
+  const dueMs = Math.min(seen.nextDueMs, requestedRunAtMs > startedAtMs ? requestedRunAtMs : Infinity);
+  const waitedMs = clock.wallNow() - Math.max(dueMs, startedAtMs);
   if (waitedMs < failoverMs * (1 + FIRST_CHECK) || unreadableOf(schedule) !== null) return null;
   return {
     state: 'retrying',
-    message: `${reports.subject} ${describeDelay(dueMs, STILL_RUNNING)}`,
+    message: `${reports.subject} ${describeDelay(dueMs, isRunning ? STILL_RUNNING : 'this instance knows of no leader')}`,
     schedule: name,
   };
 }

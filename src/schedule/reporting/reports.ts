@@ -5,6 +5,7 @@ import { reasonOf } from '../../runtime/reason.ts';
 import type { AttemptFields } from '../../runtime/reporting/logger.ts';
 import { ATTEMPT_FIELDS, type ScheduleLog } from '../../runtime/reporting/reporter.ts';
 import { maskUrls } from '../../runtime/short-error.ts';
+import { onInstance } from '../../wire/attempts.ts';
 import { describeRuns } from '../../wire/lost-runs.ts';
 import type { AttemptCounts, JobFault, ScheduleAttempt } from '../../wire/metrics-reply.ts';
 import { type AttemptNotes, entryOf, knownAttemptsOf, recentOf } from '../state/recent.ts';
@@ -378,8 +379,8 @@ export class Reports {
     const isOwnLatest = own !== null && isFailure(own) && own.startedAtMs >= (stored?.startedAtMs ?? 0);
     const failure = isOwnLatest ? own : stored;
     if (failure === undefined) return '';
-    const { attempt, result, instance, error } = failure;
-    return `. Attempt ${attempt} ${ENDINGS[result]} on ${instance}${error === undefined ? '' : `: ${error}`}`;
+    const { attempt, result, error } = failure;
+    return `. Attempt ${attempt} ${ENDINGS[result]}${onInstance(failure)}${error === undefined ? '' : `: ${error}`}`;
   }
 
   /** Makes the logger add the fields of an attempt to the entry for `problem`. */

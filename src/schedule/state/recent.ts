@@ -2,7 +2,7 @@
 //
 // Nothing depends on the history. A store may drop any entry to save space (`history-budget.ts`), and
 // a damaged entry is ignored.
-import { isIncomplete } from '../../wire/attempts.ts';
+import { isIncomplete, UNKNOWN_INSTANCE } from '../../wire/attempts.ts';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.ts';
 import { notesOf, withNotes } from './attempt-notes.ts';
 import { rankAttempts } from './history-ranking.ts';
@@ -12,8 +12,6 @@ import { isCanceled, isTime, isUnfinished, type Run, type State } from './state.
 const KEPT = 5;
 
 const RESULTS: readonly unknown[] = ['running', 'succeeded', 'failed', 'timedOut', 'interrupted'];
-
-const UNKNOWN_INSTANCE = 'an unknown instance';
 
 export const HISTORY_MODES = ['full', 'no-errors', 'none'] as const;
 export type HistoryMode = (typeof HISTORY_MODES)[number];
@@ -66,14 +64,14 @@ export function attemptsOf(state: State, leaderTerm: number | null = null): read
 
 /**
  * Updates the history and the notes to match the state's current attempt.
- * @param own null unless this instance made that attempt. The entry of another instance is never created here
+ * @param own null unless this instance made that attempt. Another instance's entry is created only at its interruption
  */
 export function withRecent(written: State, mode: HistoryMode, own: AttemptNotes | null): State {
   const state = withNotes(written, own);
   if (mode === 'none') return withEntries(state, []);
   const { run } = state;
   const entries =
-    run === null ? recentOf(state) : trimmed(withSuperseded(updated(recentOf(state), run, own), state), run);
+    run === null ? recentOf(state) : trimmed(withSuperseded(updated(written, run, own), state), run);
   const kept = mode === 'full' ? entries : entries.map(({ error: _, ...entry }) => entry);
   return withCanceledEntry(withEntries(state, kept));
 }
@@ -129,20 +127,18 @@ export function entryOf(run: Run, { instance, wasAborted, error }: AttemptNotes)
   };
 }
 
-function updated(
-  entries: readonly ScheduleAttempt[],
-  run: Run,
-  own: AttemptNotes | null,
-): readonly ScheduleAttempt[] {
+function updated(state: State, run: Run, own: AttemptNotes | null): readonly ScheduleAttempt[] {
+  const entries = recentOf(state);
   const known = entries.find((entry) => isEntryOf(run, entry));
-  const notes = own ?? known;
-  if (notes === undefined) return entries;
+  // The entry of a long attempt may have been evicted, and its notes do not outlast the interruption.
+  const notes = own ?? known ?? (run.result === 'interrupted' ? notesOf(state) : null);
+  if (notes === null) return entries;
   const entry = entryOf(run, notes);
   if (entry === null) return entries.filter((other) => other !== known);
-  if (known === undefined) return [...entries, entry];
   // Another instance only knows when it noticed the interruption, which can be long after a crash.
-  const { finishedAtMs } = own === null && entry.result === 'interrupted' ? known : entry;
-  return entries.with(entries.indexOf(known), { ...entry, finishedAtMs });
+  const isNoticed = own === null && entry.result === 'interrupted';
+  const next = isNoticed ? { ...entry, finishedAtMs: known?.finishedAtMs ?? null } : entry;
+  return known === undefined ? [...entries, next] : entries.with(entries.indexOf(known), next);
 }
 
 /**

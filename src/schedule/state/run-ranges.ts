@@ -10,6 +10,14 @@ export function includesRun(ranges: readonly Runs[], ms: number, calendar: Calen
   return ranges.some((range) => isIn(range, ms, calendar));
 }
 
+/** Counts no further than `limit`. */
+export function countRuns(ranges: readonly Runs[], calendar: Calendar, limit: number): number {
+  let count = 0;
+  for (const { firstMs, lastMs } of ranges)
+    for (let ms = firstMs; ms < lastMs && count < limit; ms = calendar.next(ms)) count++;
+  return Math.min(count + ranges.length, limit);
+}
+
 export function withRuns(ranges: readonly Runs[], added: Runs, calendar: Calendar): readonly Runs[] {
   const isRegular = ({ firstMs, lastMs }: Runs): boolean => calendar.isDue(firstMs) && calendar.isDue(lastMs);
   const touches = (range: Runs): boolean =>

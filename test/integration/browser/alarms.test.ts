@@ -1,11 +1,10 @@
 // The page's alarms are true at every size, and in any order. The service runs on virtual time.
 // Set SCREENSHOTS to a directory to see what the tests see.
 import { once } from 'node:events';
-import type { Page } from 'playwright-core';
 import { cancelRun, controlSchedule } from 'raftbeat/schedule';
 import { afterAll, expect, test } from 'vitest';
 import { recentOf } from '../../../src/schedule/state/recent.ts';
-import { act, LiveDashboard, texts, until, visit } from '../../support/dashboard/live-page.ts';
+import { act, capture, LiveDashboard, texts, until, visit } from '../../support/dashboard/live-page.ts';
 import { listen } from '../../support/dashboard/proxy.ts';
 import { fail, hang, wallMs } from '../../support/schedules/schedule-cluster.ts';
 import {
@@ -27,11 +26,6 @@ const start = (kind: Kind = 'replicas') => elected(kind, { logger: { info() {}, 
 async function open(service: Service, instance: Instance = service.followers[0]) {
   const live = new LiveDashboard(service, instance.raft);
   return { live, page: await visit(await listen(live.listener)) };
-}
-
-async function capture(page: Page, name: string): Promise<void> {
-  const { SCREENSHOTS } = process.env;
-  if (SCREENSHOTS) await page.screenshot({ path: `${SCREENSHOTS}/${name}.png` });
 }
 
 test.each([

@@ -184,7 +184,7 @@ test('does not call the return of a canceled job its last success', async () => 
   await until(page, '#result', 'Canceled the run');
   await live.advance(4_000);
   await until(page, '.status', 'canceled');
-  expect(await page.innerText('.details .buttons span')).toMatch(/^Last return: .* UTC, after a cancel$/);
+  expect(await page.innerText('.details .buttons span')).toBe('Last success: never');
   await live.advance(6_000);
   await until(page, '.details', /Last success: \d/);
 });

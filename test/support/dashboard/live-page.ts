@@ -26,6 +26,12 @@ export async function act(page: Page, name: string): Promise<void> {
   await page.getByRole('dialog').getByRole('button', { name }).click();
 }
 
+/** Saves a screenshot, if `SCREENSHOTS` names a directory. */
+export async function capture(page: Page, name: string): Promise<void> {
+  const { SCREENSHOTS } = process.env;
+  if (SCREENSHOTS) await page.screenshot({ path: `${SCREENSHOTS}/${name}.png` });
+}
+
 /** Serves a dashboard of a service on virtual time. Time passes only while a request waits, and in `advance`. */
 export class LiveDashboard {
   readonly #service: Service;

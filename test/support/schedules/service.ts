@@ -144,8 +144,11 @@ export class Instance {
     const { ip, clock } = this;
     const shared = { clock, random: () => random.next(), leaderTimeoutMs, handoverMs, logger };
     const mayLead = this.#service.usesMayLead ? () => this.mayLead : undefined;
-    if (kind === 'replicas')
-      return new Replica({ ...shared, mayLead, label: ip, record: this.#connect(lease, () => false) });
+    if (kind === 'replicas') {
+      const priority = this.#service.members.find((member) => member.ip === ip)?.priority;
+      const record = this.#connect(lease, () => false);
+      return new Replica({ ...shared, mayLead, priority, label: ip, record });
+    }
     const store = stores.get(ip) ?? (kind === 'nodes' ? new MemoryStore() : new MemoryGroupStore());
     stores.set(ip, store);
     const options = {

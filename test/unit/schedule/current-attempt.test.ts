@@ -82,7 +82,7 @@ test.each<[string, Partial<State>, object[]]>([
   [
     'a cancel but no notes',
     { canceled: 'other' },
-    [{ instance: 'an unknown instance', wasAborted: true, wasCanceled: true }],
+    [{ instance: 'unknown', wasAborted: true, wasCanceled: true }],
   ],
   ['notes on an abort', { notes: { ...notes, wasAborted: true } }, [{ instance: 'web-é', wasAborted: true }]],
 ])('a success without its entry, and with %s, shows as %j', (_, change, attempts) => {

@@ -1,0 +1,149 @@
+// The page gives no all-clear that it cannot support. The service runs on virtual time.
+// Set SCREENSHOTS to a directory to see what the tests see.
+import { once } from 'node:events';
+import type { Page } from 'playwright-core';
+import { cancelRun } from 'raftbeat/schedule';
+import { afterAll, describe, expect, test } from 'vitest';
+import { A, B, C } from '../../support/constants.ts';
+import { act, capture, LiveDashboard, texts, until, visit } from '../../support/dashboard/live-page.ts';
+import { listen } from '../../support/dashboard/proxy.ts';
+import { fail, wallMs } from '../../support/schedules/schedule-cluster.ts';
+import {
+  elected,
+  type Instance,
+  type Job,
+  KINDS,
+  type Kind,
+  type Service,
+} from '../../support/schedules/service.ts';
+import { closeBrowser } from '../../support/servers/chromium.ts';
+
+afterAll(closeBrowser);
+
+const start = (kind: Kind, options = {}) =>
+  elected(kind, { logger: { info() {}, warn() {}, error() {} }, ...options });
+
+async function open(service: Service, instance: Instance = service.followers[0]) {
+  const live = new LiveDashboard(service, instance.raft);
+  return { live, page: await visit(await listen(live.listener)) };
+}
+
+/** Opens a follower's page, and shows the attempts of the `report` schedule. */
+async function openAttempts(service: Service): Promise<Page> {
+  const { page } = await open(service);
+  await page.fill('#filter', 'report');
+  await page.click('.toggle');
+  return page;
+}
+
+/** Cancels the run at 10 s, whose job returns on its signal, and lets `next` make the run at 20 s. */
+async function cancelWithFullHistory(kind: Kind, next: Job): Promise<Service> {
+  const service = await start(kind, { usesRecord: true });
+  service.add({ maxAttempts: 1 }, (run, on) =>
+    run.scheduledAt.getTime() === wallMs(10) ? once(run.signal, 'abort') : next(run, on),
+  );
+  for (let at = 1; at < 200; at++)
+    service.add({ name: `other-${at}`, cron: '32,42 13 * * * *' }, at % 4 === 0 ? failOnce : undefined);
+  await service.runTo(14);
+  await service.finish(cancelRun(service.leader.raft, 'report', new Date(wallMs(10))));
+  await service.runTo(28);
+  return service;
+}
+
+const failOnce: Job = ({ attempt }) => attempt === 1 && fail();
+
+describe.each(KINDS)('on %s,', (kind) => {
+  test('the page says that the leader has no jobs after the only worker has died', async () => {
+    const service = await start(kind);
+    const worker = service.leader;
+    void worker.add();
+    await service.runTo(12);
+    service.kill(worker);
+    await service.runTo(25);
+    const { page } = await open(service, service.leader);
+    await capture(page, `no-jobs-${kind}`);
+    // Only replicas have no member list, which would report the worker.
+    if (kind === 'replicas') {
+      expect(await page.innerText('#verdict')).toBe('The leader has no jobs');
+      expect(await page.locator('#jobs .alarm:visible').count()).toBe(0);
+    }
+    expect((await page.innerText('#jobs')).match(/The leader has no jobs/g)).toHaveLength(1);
+    const follower = await open(service);
+    expect(await follower.page.innerText('#jobs')).toContain('This instance has no jobs');
+  });
+
+  test('an overdue schedule is late although there is no leader', async () => {
+    const members = [{ ip: A }, { ip: B, priority: 0 }, { ip: C, priority: 0 }];
+    const service = (await start(kind, { members, usesRecord: true })).add();
+    await service.runTo(14);
+    service.kill(service.leader);
+    await service.runTo(60);
+    const { page } = await open(service);
+    await capture(page, `no-leader-${kind}`);
+    expect(await texts(page, '#verdict, .status .badge')).toEqual(['1 job needs attention', 'late']);
+    expect(await page.innerText('.trouble')).toMatch(/22:13:40 UTC; this instance knows of no leader/);
+  });
+
+  test('a canceled attempt stays in a full history, and can be run again', async () => {
+    const page = await openAttempts(await cancelWithFullHistory(kind, () => {}));
+    await capture(page, `full-history-${kind}`);
+    const canceled = page.locator('.details tbody', { hasText: 'canceled' });
+    expect(await canceled.getByRole('button').allInnerTexts()).toEqual(['Run again']);
+    await act(page, 'Run again');
+    await until(page, '#result', /Requested the run of “\S*report” for \S+ 22:13:30/);
+  });
+
+  test('a canceled run is not the last success when the next run fails', async () => {
+    const page = await openAttempts(await cancelWithFullHistory(kind, fail));
+    await capture(page, `no-success-${kind}`);
+    expect(await page.innerText('.details .buttons span')).toBe('Last success: never');
+    expect(await texts(page, '.details .badge')).toEqual(['failed', 'canceled']);
+  });
+
+  test('"Run now" says how many lost runs its success clears', async () => {
+    let isBroken = true;
+    const service = (await start(kind)).add({ maxAttempts: 1 }, () => isBroken && fail());
+    await service.runTo(81);
+    await service.finish(service.leader.control.pause());
+    await service.runTo(84);
+    isBroken = false;
+    const { page, live } = await open(service);
+    await page.click('.toggle');
+    const runNow = page.locator('#schedules').getByRole('button', { name: 'Run now' });
+    await runNow.click();
+    await capture(page, `run-now-${kind}`);
+    expect(await page.innerText('#effect')).toMatch(/clears the alarm for 8 lost runs.*“Run again”/);
+    await page.click('#proceed');
+    await until(page, '#result', 'Requested');
+    await live.advance(3_000);
+    await until(page, '.details', 'extra run');
+    await runNow.click();
+    expect(await page.innerText('#effect')).not.toContain('lost');
+  });
+
+  test('the filter finds a canceled run beside a lost one', async () => {
+    const service = (await start(kind)).add({ maxAttempts: 1 }, ({ scheduledAt, signal }, on) =>
+      scheduledAt.getTime() === wallMs(10) ? fail() : once(signal, 'abort').then(() => on.work(4_000)),
+    );
+    await service.runTo(21);
+    await service.finish(cancelRun(service.leader.raft, 'report', new Date(wallMs(20))));
+    const { page, live } = await open(service, service.leader);
+    await page.fill('#filter', 'cancel');
+    expect(await texts(page, '.status .badge')).toEqual([expect.stringMatching(/lost|hung/), 'canceling']);
+    await live.advance(7_000);
+    await until(page, '.status', 'canceled');
+    await capture(page, `filter-${kind}`);
+    expect(await texts(page, '.status .badge')).toEqual(['run lost', 'canceled']);
+  });
+});
+
+test('a row leaves out an instance that nothing has recorded', async () => {
+  const service = (await start('replicas')).add({ history: 'none', retryDelaysMs: [30_000] }, fail);
+  await service.runTo(12);
+  await service.finish(cancelRun(service.leader.raft, 'report', new Date(wallMs(10))));
+  await service.runTo(15);
+  const page = await openAttempts(service);
+  await capture(page, 'unrecorded-instance');
+  expect(await page.innerText('.schedule')).not.toMatch(/(on|of) (an )?unknown/);
+  expect(await page.innerText('.trouble')).toMatch(/see the log of each instance.*attempt 1 failed after/s);
+});
