@@ -137,6 +137,23 @@ describe.each(KINDS)('on %s,', (kind) => {
   });
 });
 
+test('"Run now" says that there may be more lost runs than it has counted', async () => {
+  const service = (await start('replicas')).add({ cron: '* * * * * *', maxAttempts: 1 }, fail);
+  await service.runTo(120.5);
+  const page = await openAttempts(service);
+  await page.getByRole('button', { name: 'Run now' }).click();
+  expect(await page.innerText('#effect')).toContain('the alarm for 100 lost runs or more,');
+});
+
+test('a return after a handover is not called the last success', async () => {
+  const service = (await start('replicas')).add({ runLeaseMs: 0 }, ({ signal }) => once(signal, 'abort'));
+  await service.runTo(12);
+  await service.finish<unknown>(service.leader.raft.resign());
+  await service.runTo(17);
+  const page = await openAttempts(service);
+  expect(await page.innerText('.details .buttons span')).toMatch(/^Last return: .* UTC, after an abort$/);
+});
+
 test('a row leaves out an instance that nothing has recorded', async () => {
   const service = (await start('replicas')).add({ history: 'none', retryDelaysMs: [30_000] }, fail);
   await service.runTo(12);

@@ -3,9 +3,11 @@ import { once } from 'node:events';
 import { cancelRun } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { describeList, describeSchedule } from '../../../src/cli/schedules/format.ts';
+import { redactFault } from '../../../src/runtime/health/health.ts';
 import { operationsOf } from '../../../src/runtime/operations/operations.ts';
 import { Calendar } from '../../../src/schedule/calendar/calendar.ts';
 import { attemptsOf, withRecent } from '../../../src/schedule/state/recent.ts';
+import { countRuns } from '../../../src/schedule/state/run-ranges.ts';
 import { INITIAL } from '../../../src/schedule/state/state.ts';
 import type { JobsReport, ScheduleReport } from '../../../src/wire/schedules.ts';
 import { A, B, C } from '../../support/constants.ts';
@@ -88,6 +90,39 @@ test('without a leader, a paused schedule is late only with a requested run', as
   const requested = await service.finish(web.control.runNow());
   await service.runTo(60);
   expect((await scheduleOn(web)).fault?.message).toContain(`the run for ${requested.toISOString()}`);
+});
+
+test('a follower whose leader lacks the schedule never says that there is no leader', async () => {
+  const service = await withOneWorker('replicas');
+  const [web] = service.followers;
+  void web.add();
+  await service.runTo(10);
+  // A new leader restarts the wait before the overdue warning, although the run has long been due.
+  service.kill(service.leader);
+  await service.runTo(30);
+  service.launch(A);
+  await service.runTo(33);
+  expect(await reportOn(web)).toMatchObject({ leader: A, schedules: [{ fault: null }] });
+});
+
+test('a standby without a leader reports no run as late', async () => {
+  const service = (await elected('replicas', { usesMayLead: true })).add();
+  for (const instance of service.instances) instance.mayLead = false;
+  await service.runTo(40);
+  expect(await reportOn(service.followers[0])).toMatchObject({ leader: null, schedules: [{ fault: null }] });
+});
+
+test("a report without errors points to this node's log for a failed whileLeader job", () => {
+  expect(redactFault({ state: 'failed', job: 'poll', message: 'secret' }).message).toBe(
+    "see this node's log",
+  );
+});
+
+test('counting a year of lost runs computes no more times than the limit', () => {
+  const calendar = new Calendar('0 * * * *', 'UTC');
+  const next = vi.spyOn(calendar, 'next');
+  expect(countRuns([{ firstMs: 0, lastMs: 365 * 86_400_000 }], calendar, 100)).toBe(100);
+  expect(next).toHaveBeenCalledTimes(100);
 });
 
 test('the report counts the lost runs, but not one that was redone', async () => {
