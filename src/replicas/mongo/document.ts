@@ -53,11 +53,13 @@ export class MongoDocument {
   async #fetch(known: string | undefined, options: RecordCallOptions): Promise<Fetched> {
     const fields = known === undefined ? {} : { projection: unlessDigestIs(known) };
     const document = await call(options, (common) => this.#find({ ...common, ...fields }));
+    // A wrapper may need a field that the projection omits. The error makes the cache ask again with a plain read.
+    if (document === null && known !== undefined) throw new Error('the projection returned no document');
     if (document === null) return undefined;
     if (document._id === this.#id) {
       const digest = typeof document.digest === 'string' ? document.digest : undefined;
-      if (typeof document.value === 'string') return { value: document.value, digest };
       if (known !== undefined && digest === known) return { value: null, digest };
+      if (typeof document.value === 'string') return { value: document.value, digest };
     }
     const problem =
       document._id === this.#id

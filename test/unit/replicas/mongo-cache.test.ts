@@ -82,6 +82,25 @@ test('a short value, such as a lease, is read without a projection', async () =>
   expect(server.projected).toEqual([false, false, false]);
 });
 
+test('a wrapper that finds no document in a projected reply gets plain reads', async () => {
+  const server = await cached();
+  const findOne = server.findOne.bind(server);
+  server.findOne = (filter, options) =>
+    findOne(filter, options).then((document) => (options.projection === undefined ? document : null));
+  await server.poll(100);
+  expect(server.projected.filter(Boolean).length).toBeLessThan(10);
+});
+
+test('a wrapper that fills in a missing value does not change an unchanged one', async () => {
+  const server = await cached();
+  const findOne = server.findOne.bind(server);
+  server.findOne = async (filter, options) => {
+    const document = (await findOne(filter, options)) as { _id: string; value?: string };
+    return { ...document, value: document.value ?? '' };
+  };
+  expect(await server.poll(3)).toBe(0);
+});
+
 test('a deleted document is not taken for an unchanged one', async () => {
   const server = await cached();
   server.value = undefined;
