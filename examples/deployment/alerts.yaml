@@ -94,6 +94,7 @@ groups:
 
       # Fires for a day after the last whileLeader job disappears, as when every worker is down and a web process
       # leads. It counts neither schedules nor elect(). When you remove the last job on purpose, silence it for that day.
+      # Omit this rule if your application ends its last job at run time, through the job's signal.
       # The last line requires a leader or a running host that has the metric. Without a leader, NoLeader fires instead.
       - alert: JobMissing
         expr: |

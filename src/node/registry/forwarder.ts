@@ -76,7 +76,7 @@ export class Forwarder {
   }
 
   /**
-   * Forwards one write. If it belongs to a `run`, it leaves the queue only while that run holds its run lease.
+   * Forwards one write. If it belongs to a `run`, it does not leave the queue once that run may have been retried.
    * @throws RaftError `BUSY`, `NO_LEADER`, `NOT_RUNNING`, `OUTCOME_UNKNOWN`, or the error that the leader
    *   replied with
    */
@@ -104,7 +104,7 @@ export class Forwarder {
     while (this.#inFlight < MAX_IN_FLIGHT && this.#waiting.length > 0) {
       const batch: QueuedWrite[] = [];
       for (const queued of this.#takeBatch())
-        if (queued.run?.holdsLease() === false) queued.reject(noLeader());
+        if (mayBeRetried(queued)) queued.reject(noLeader());
         else batch.push(queued);
       if (batch.length > 0) void this.#send(batch);
     }
@@ -173,6 +173,14 @@ export class Forwarder {
       throw classifyError(to, cause);
     }
   }
+}
+
+/**
+ * A success does not count. This queue also fills in a healthy cluster, and a limiter that loses the async context
+ * can make a live run's write look like that of a run that has just ended.
+ */
+function mayBeRetried({ run }: QueuedWrite): boolean {
+  return run !== undefined && !run.holdsLease() && !run.hasSucceeded;
 }
 
 function dataSize({ write: { key, value } }: QueuedWrite): number {

@@ -5,6 +5,8 @@ import { createContextStorage } from '../process/async-context.ts';
 export interface LeasedRun {
   /** Checks the run lease against the current time. It is false once the attempt has ended. */
   holdsLease(): boolean;
+  /** Whether the job has returned while it still held the run lease, so that no retry can have begun. */
+  readonly hasSucceeded: boolean;
 }
 
 /** One invocation of a job function. */

@@ -129,6 +129,11 @@ export class Attempt {
     return this.leasedRun !== null;
   }
 
+  /** See `LeasedRun.hasSucceeded`. */
+  get hasSucceeded(): boolean {
+    return this.#run.result === 'succeeded' && this.#hang === null;
+  }
+
   /** Whether no other instance can have taken the run over. `leader` is this node's current leadership. */
   ownsRun(leader: LeaderContext | undefined): boolean {
     this.checkLeadership();

@@ -1,7 +1,8 @@
 import { RaftError, type RaftErrorCode } from 'raftbeat';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { NodeDriver } from '../../../src/node/driver.ts';
 import { LeaderWait } from '../../../src/node/registry/leader-wait.ts';
+import { RunQueue } from '../../../src/node/registry/run-queue.ts';
 import { SimRandom } from '../../../src/testing/sim/random.ts';
 import { B, L } from '../../support/constants.ts';
 import { World } from '../../support/virtual/time.ts';
@@ -17,7 +18,7 @@ function follower() {
     foundLeader: null,
     options,
   } as unknown as NodeDriver);
-  const run = { holdsLease: () => true };
+  const run = { holdsLease: () => true, hasSucceeded: false };
   const sent: number[] = [];
   const pending = new Map<number, PromiseWithResolvers<string>>();
   const outcomes = new Map<number, string>();
@@ -123,6 +124,16 @@ test('a read neither waits for a later write nor overtakes an earlier one', asyn
   elect(2);
   await answer(3, 'NO_LEADER');
   expect(sent).toEqual([1, 2, 3, 4, 1, 3]);
+});
+
+test('a run is forgotten once its calls have settled', async () => {
+  const { call, answer, elect } = follower();
+  call(1);
+  await answer(1, 'done');
+  const update = vi.spyOn(RunQueue.prototype, 'update');
+  onTestFinished(() => update.mockRestore());
+  elect(2);
+  expect(update).not.toHaveBeenCalled();
 });
 
 test('at most 10,000 calls wait', async () => {

@@ -108,21 +108,40 @@ test('a write is not sent after the run lease has expired, even if no timer has 
   expect([outcomes, cursor()]).toEqual([['NO_LEADER'], 0]);
 });
 
-test('a write that is queued behind unanswered requests is not sent once the run has ended', async () => {
-  const { service, holder, node, outcomes, note, cursor, run } = await formerLeader();
-  await run(12_000, { timeoutMs: 2_500 }, async () => {
-    for (const key of ['first', 'second', 'cursor']) {
-      void note(node.publish(key, 1));
-      await holder.work(10);
-    }
-    await holder.work(L);
+describe('a write that is queued behind unanswered requests', () => {
+  test.each([
+    ['is not sent once the run has timed out', L, { timeoutMs: 2_500 }, 'NO_LEADER', 0],
+    [
+      'is not sent if the job has returned only after losing its run lease',
+      1_850,
+      { runLeaseMs: 2_000 },
+      'NO_LEADER',
+      0,
+    ],
+    ['is not sent once the job has thrown', null, {}, 'NO_LEADER', 0],
+    // A limiter that loses the async context, such as p-limit 3, makes one run's write look like another's.
+    ['is sent if the run has succeeded', 0, {}, 'done', 1],
+  ] as const)('%s', async (_, returnsAfterMs, options, outcome, stored) => {
+    const { service, holder, node, outcomes, note, cursor, run } = await formerLeader();
+    await run(12_000, options, async () => {
+      for (const key of ['first', 'second', 'cursor']) {
+        const write = node.publish(key, 1);
+        void (key === 'cursor' ? note(write) : write.catch(() => {}));
+        await holder.work(10);
+      }
+      if (returnsAfterMs === null) throw new Error('broken');
+      await holder.work(returnsAfterMs);
+    });
+    await service.runTo(11.999);
+    const heal = service.network.treatType('writes', (from) => (from === holder.ip ? LOSE : null));
+    await service.runTo(13.9);
+    heal();
+    await service.runTo(18);
+    expect([outcomes, cursor()]).toEqual([[outcome], stored]);
+    expect(
+      service.network.sent.filter(({ request }) => request.type === 'writes' && request.writes.length === 0),
+    ).toEqual([]);
   });
-  await service.runTo(11.999);
-  const heal = service.network.treatType('writes', () => LOSE);
-  await service.runTo(13);
-  heal();
-  await service.runTo(16);
-  expect([outcomes.toSorted(), cursor()]).toEqual([['NO_LEADER', 'OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN'], 0]);
 });
 
 test('a new write of a run whose lease has expired fails at once, as that of any other caller does', async () => {
