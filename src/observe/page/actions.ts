@@ -15,6 +15,7 @@ interface Wording {
 }
 
 const HURRIES_RETRIES = 'A failing run gets its remaining attempts first, without their long delays.';
+const CLEARS_RETRIED_RUN = " If they fail, the extra run's success clears the alarm for that run.";
 
 const dialog = find<HTMLDialogElement>('confirm');
 let onAccepted = (): void => {};
@@ -66,7 +67,7 @@ function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Word
       return {
         verb: 'Run now',
         question: `Run ${name} now?`,
-        effect: `The leader starts an extra run for the current time, after any run in progress. ${HURRIES_RETRIES}${describeClearedLoss(schedule)}`,
+        effect: `The leader starts an extra run for the current time, after any run in progress. ${HURRIES_RETRIES}${schedule.lastRun?.retryAtMs ? CLEARS_RETRIED_RUN : ''}${describeClearedLoss(schedule, Infinity)}`,
         done: `Requested a run of ${name}.`,
       };
     case 'runAgain': {
@@ -82,7 +83,7 @@ function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Word
       return {
         verb: 'Run again',
         question: `Run ${name} again?`,
-        effect: `${aborted}The job receives ${time} as its scheduled time. Work that an earlier attempt has done may be repeated.${caution}`,
+        effect: `${aborted}The job receives ${time} as its scheduled time. Work that an earlier attempt has done may be repeated.${caution}${describeClearedLoss(schedule, atMs)}`,
         done: `Requested the run of ${name} for ${time}.`,
       };
     }
@@ -117,11 +118,12 @@ function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Word
   }
 }
 
-function describeClearedLoss({ lostRuns, lostRunCount }: ScheduleReport): string {
-  if (lostRuns === undefined) return '';
+/** The success of a run for `atMs` clears the lost runs if it is later than all of them. */
+function describeClearedLoss({ lostRuns, lostRunCount }: ScheduleReport, atMs: number): string {
+  if (lostRuns === undefined || atMs <= lostRuns.lastMs) return '';
   const runs = lostRunCount === undefined ? 'the lost runs' : count(lostRunCount, 'lost run');
   const more = lostRunCount === MAX_COUNTED_RUNS ? ' or more' : '';
-  return ` If the extra run succeeds, it clears the alarm for ${runs}${more}, but redoes none. To redo a lost run, go back and choose “Run again”.`;
+  return ` If this run succeeds, it clears the alarm for ${runs}${more}, but redoes none. To redo a lost run, go back and choose its “Run again” first.`;
 }
 
 function confirm(question: string, effect: string, verb: string): Promise<boolean> {

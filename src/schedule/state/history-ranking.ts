@@ -11,9 +11,9 @@ export interface RankedAttempt {
 /**
  * Orders one schedule's history, which is given oldest first. Within a rank, newer attempts come first.
  *
- * 0. The newest failure, cancel and aborted success that no later attempt made up for. No fault reports the last two.
+ * 0. The newest failure and the newest cancel that no later attempt made up for. No fault reports a cancel.
  * 1. The latest attempt.
- * 2. The last attempt of each lost run.
+ * 2. The last attempt of each lost run, and the last aborted success. One deploy can abort every schedule's run.
  * 3. The rest.
  */
 export function rankAttempts(entries: readonly ScheduleAttempt[]): readonly RankedAttempt[] {
@@ -23,10 +23,10 @@ export function rankAttempts(entries: readonly ScheduleAttempt[]): readonly Rank
   const abortedSuccess = incomplete.find(({ result }) => result === 'succeeded');
   const canceled = incomplete.find(({ wasCanceled }) => wasCanceled);
   const rankOf = (entry: ScheduleAttempt): number => {
-    if (entry === failures[0] || entry === canceled || entry === abortedSuccess) return 0;
+    if (entry === failures[0] || entry === canceled) return 0;
     if (entry === newestFirst[0]) return 1;
     const lastFailureOfRun = failures.find(({ scheduledAtMs }) => scheduledAtMs === entry.scheduledAtMs);
-    return entry === lastFailureOfRun ? 2 : 3;
+    return entry === lastFailureOfRun || entry === abortedSuccess ? 2 : 3;
   };
   return newestFirst.map((entry) => ({ entry, rank: rankOf(entry) })).sort((a, b) => a.rank - b.rank);
 }

@@ -164,3 +164,28 @@ test('a row leaves out an instance that nothing has recorded', async () => {
   expect(await page.innerText('.schedule')).not.toMatch(/(on|of) (an )?unknown/);
   expect(await page.innerText('.trouble')).toMatch(/see the log of each instance.*attempt 1 failed after/s);
 });
+
+test('"Run again" says that it clears lost runs only if it is later than all of them', async () => {
+  const service = (await start('replicas')).add({ maxAttempts: 1 }, ({ scheduledAt, signal }) =>
+    scheduledAt.getTime() < wallMs(30) ? fail() : once(signal, 'abort'),
+  );
+  await service.runTo(32);
+  await service.finish(cancelRun(service.leader.raft, 'report', new Date(wallMs(30))));
+  await service.runTo(36);
+  const page = await openAttempts(service);
+  const effects = [];
+  for (const button of await page.locator('.details').getByRole('button', { name: 'Run again' }).all()) {
+    await button.click();
+    effects.push((await page.innerText('#effect')).includes('clears the alarm for 2 lost runs'));
+    await page.click('#cancel');
+  }
+  expect(effects).toEqual([true, false, false]);
+});
+
+test('"Run now" says that it clears the alarm for a run that is still waiting for its retry', async () => {
+  const service = (await start('replicas')).add({ cron: '30 * * * * *', retryDelaysMs: [30_000] }, fail);
+  await service.runTo(14);
+  const page = await openAttempts(service);
+  await page.getByRole('button', { name: 'Run now' }).click();
+  expect(await page.innerText('#effect')).toContain("If they fail, the extra run's success clears");
+});

@@ -50,7 +50,7 @@ test.each([
   expect(letters.map((list) => list.join(''))).toEqual(kept);
 });
 
-test('attempts rank as: the newest failure and aborted success, the latest attempt, lost runs, the rest', () => {
+test('attempts rank as: the newest failure, the latest attempt, lost runs and an aborted success, the rest', () => {
   const entries = [
     { scheduledAtMs: 0, result: 'succeeded', wasAborted: true },
     { scheduledAtMs: 1, result: 'succeeded', wasAborted: true },
@@ -61,7 +61,7 @@ test('attempts rank as: the newest failure and aborted success, the latest attem
     { scheduledAtMs: 4, result: 'succeeded' },
     { scheduledAtMs: 5, result: 'succeeded' },
   ] as Partial<ScheduleAttempt>[] as ScheduleAttempt[];
-  expect(rankAttempts(entries).map(({ entry }) => entries.indexOf(entry))).toEqual([4, 1, 7, 3, 6, 5, 2, 0]);
+  expect(rankAttempts(entries).map(({ entry }) => entries.indexOf(entry))).toEqual([4, 7, 3, 1, 6, 5, 2, 0]);
 });
 
 test('the newest canceled attempt ranks first, even after a later failure and a later abort', () => {
@@ -73,7 +73,7 @@ test('the newest canceled attempt ranks first, even after a later failure and a 
     { scheduledAtMs: 4, result: 'succeeded', wasCanceled: true },
   ] as Partial<ScheduleAttempt>[] as ScheduleAttempt[];
   const first = rankAttempts(entries).filter(({ rank }) => rank === 0);
-  expect(first.map(({ entry }) => entry.scheduledAtMs)).toEqual([3, 2, 1]);
+  expect(first.map(({ entry }) => entry.scheduledAtMs)).toEqual([2, 1]);
 });
 
 test('five lost runs all stay in the history, despite their retries and those of later runs', async () => {
