@@ -1,14 +1,16 @@
 /**
- * Backs up and restores the data that you have written to the registry. Both functions work on any running node.
+ * Backs up and restores the data that you have written to the registry. Both functions work on any node, but need a
+ * leader, and `backUp` needs room in the registry for one small key.
  *
- * Back up from a schedule, and copy each file to another machine. Give each backup its own name, or an empty new
- * cluster would overwrite the last good one:
+ * Back up from a schedule into an existing directory, and copy each file to another machine. Give each backup its
+ * own name, or an empty new cluster would overwrite the last good one:
  *
  *     await schedule(raft, { name: 'backup', cron: '@hourly' }, ({ scheduledAt }) =>
  *       backUp(raft, `/var/backups/billing/registry-${scheduledAt.getTime()}.json`));
  *
  * If every store is lost, start all nodes with empty stores. Then call `restore(raft, path)` on one of them, for
- * example from an admin route. Do not call it at every start, which would undo newer writes.
+ * example from an admin route. Choose the last file from before the loss, because the new cluster writes empty
+ * backups. Do not restore at every start, which would undo newer writes.
  *
  * - Keep your own writers stopped until the restore has ended. It is not atomic, so repeat it if it fails.
  * - A restore overwrites the keys of the backup, and keeps all others. Each key gets a new `timestamp`.

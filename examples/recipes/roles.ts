@@ -15,9 +15,9 @@
  *   open two more. PostgreSQL allows 100 by default.
  * - Roles do not spread load. One process can lead them all.
  * - Give each role its own dashboard path, as in `app.use('/jobs/mailer', dashboard(mailer, { token }))`.
- * - Export the metrics with `exportToPrometheus(roles, register)`. Replace the alerts `NoLeader` and `LeaderChanges`
- *   with one copy per role. Give each copy a matcher such as `ip=~"mailer@.*"` in its selectors, and a label such
- *   as `role: mailer`.
+ * - Export the metrics with `exportToPrometheus(roles, register)`. Replace the alerts `NoLeader`, `LeaderChanges`
+ *   and `JobMissing` with one copy per role. Give each copy a matcher such as `ip=~"mailer@.*"` in its selectors,
+ *   and a label such as `role: mailer`.
  * - The NestJS module knows only its own elector, so start and stop any other role yourself.
  *
  * On nodes, use a group for each job instead (see src/docs/groups.md). A group's schedules need a `record`.
