@@ -140,10 +140,11 @@ export class Arbiter {
   /** Runs all reads and writes of the shared record, one at a time. */
   async #run(): Promise<void> {
     const { clock, timing } = this.#options;
-    // If the lease is already free, poll immediately. The poll starts an election.
-    let calledAt = this.lease.isFree ? -Infinity : clock.now();
-    // Let `start()` resolve before the first event.
+    const readAt = clock.now();
+    // Let `start()` resolve before the first event, and the application register its jobs, which `isFree` depends on.
     await this.#sleep(0);
+    // If the lease is already free, poll immediately. The poll starts an election.
+    let calledAt = this.lease.isFree ? -Infinity : readAt;
     while (!this.#isStopped) {
       this.#forwardChange();
       const { entry, expiresAt, freeAt, ownTerm } = this.lease;

@@ -339,6 +339,20 @@ describe('replicas', () => {
     },
   );
 
+  test.each<[string, (instance: Instance) => unknown]>([
+    ['a job', ({ raft }) => raft.whileLeader(() => {})],
+    ['a schedule', (instance) => instance.add()],
+    ['elect()', ({ raft }) => raft.elect()],
+  ])('a lone replica that restarts with %s takes the released lease at once', async (_, register) => {
+    const service = new Roles('replicas', { members: membersOf(1) });
+    await service.runTo(5);
+    service.addJob(service.leader);
+    await service.stop(service.leader);
+    const fresh = service.start('fresh');
+    void fresh.process.start().then(() => register(fresh));
+    expect(await service.electedWithin(0.05)).toEqual(['fresh']);
+  });
+
   test('a leader is elected if the worker dies after its request', async () => {
     const { service, leader, first } = await withoutJobs('replicas');
     service.addJob(first);
