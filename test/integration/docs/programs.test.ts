@@ -103,8 +103,7 @@ test.concurrent('the first program of start.md runs alone in production with the
   onTestFinished,
 }) => {
   const [snippet] = readDocument('src/docs/start.md').snippets as [Snippet];
-  const [, RAFTBEAT_MEMBERS] =
-    /To deploy a single node, set `RAFTBEAT_MEMBERS=(\w+)`/.exec(snippet.page) ?? [];
+  const [, RAFTBEAT_MEMBERS] = /a single node, set `RAFTBEAT_MEMBERS=(\w+)`/.exec(snippet.page) ?? [];
   const [RAFTBEAT_DATA_DIR, remove] = await makeDirectory();
   onTestFinished(remove);
   await checkService(expect, snippet, { NODE_ENV: undefined, RAFTBEAT_MEMBERS, RAFTBEAT_DATA_DIR });

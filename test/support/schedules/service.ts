@@ -145,7 +145,8 @@ export class Instance {
     const shared = { clock, random: () => random.next(), leaderTimeoutMs, handoverMs, logger };
     const mayLead = this.#service.usesMayLead ? () => this.mayLead : undefined;
     if (kind === 'replicas') {
-      const priority = this.#service.members.find((member) => member.ip === ip)?.priority;
+      // Replicas have no priority above 1.
+      const priority = this.#service.members.find((member) => member.ip === ip)?.priority === 0 ? 0 : 1;
       const record = this.#connect(lease, () => false);
       return new Replica({ ...shared, mayLead, priority, label: ip, record });
     }

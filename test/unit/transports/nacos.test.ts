@@ -101,11 +101,12 @@ describe('a cluster over NacosTransport', () => {
       nodes.every(({ leader }) => leader !== null && leader.ip === nodes[0]?.leader?.ip),
     );
     const key = `${META}é😀${'订单'.repeat(150)}`;
-    for (const node of nodes) await node.nacos.publish(key, { name: 'a' });
+    const value = { name: key.slice(key.indexOf('##') + 2) };
+    for (const node of nodes) await node.nacos.publish(key, value);
     await clock.until(() => nodes.every(({ nacos }) => nacos.get(key)?.timestamp === 3));
     const { status, text } = await datum(members[0] as string, Array(180).fill(key).join());
     expect(status).toBe(200);
-    expect(JSON.parse(text)).toEqual(Array(180).fill({ key, value: { name: 'a' }, timestamp: 3 }));
+    expect(JSON.parse(text)).toEqual(Array(180).fill({ key, value, timestamp: 3 }));
   });
 
   test('serves /leader and /state like Nacos', async () => {

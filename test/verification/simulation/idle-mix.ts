@@ -63,7 +63,7 @@ export class IdleMix {
   #couldWork(instance: Instance): boolean {
     const { kind, members } = this.#service;
     const hasPriority = members.some(({ ip, priority }) => ip === instance.ip && priority !== 0);
-    return this.#jobs.has(instance) && (kind === 'nodes' ? hasPriority : instance.mayLead);
+    return this.#jobs.has(instance) && hasPriority && (kind === 'nodes' || instance.mayLead);
   }
 
   #assignRole(instance: Instance): void {
