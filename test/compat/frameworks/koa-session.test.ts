@@ -11,6 +11,7 @@ beforeAll(async () => {
   const aliases = [
     'koa2@npm:koa@2',
     'koa3@npm:koa@3',
+    'koa4@npm:koa@4',
     'session6@npm:koa-session@6',
     'session7@npm:koa-session@7',
   ];
@@ -23,6 +24,7 @@ describe.each([
   [2, 6],
   [2, 7],
   [3, 7],
+  [4, 7],
 ])('in Koa %d with a rolling koa-session %d', (koa, session) => {
   async function serve(mount: string) {
     const url = new URL(`http://${await freeAddress()}`);

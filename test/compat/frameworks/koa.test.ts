@@ -11,7 +11,7 @@ afterAll(() => project.remove());
 test("a Koa service's winston log shows each leader change and its cause", async () => {
   project.write('package.json', '{ "private": true }');
   project.write('main.mjs', readFileSync(new URL('koa-service.mjs', import.meta.url), 'utf8'));
-  await project.install('koa@3', 'winston@3', 'close-with-grace@2');
+  await project.install('koa@4', 'winston@3', 'close-with-grace@2');
   const members = await freeAddresses(3);
   const env = { RAFTBEAT_MEMBERS: members.join(), RAFTBEAT_DATA_DIR: join(project.root, 'data') };
   const start = (ip: string) =>
