@@ -76,6 +76,16 @@ test('the newest canceled attempt ranks first, even after a later failure and a 
   expect(first.map(({ entry }) => entry.scheduledAtMs)).toEqual([2, 1]);
 });
 
+test("a later cancel does not displace a lost run's error", () => {
+  const entries = [
+    { scheduledAtMs: 0, result: 'failed' },
+    { scheduledAtMs: 1, result: 'interrupted', wasCanceled: true },
+    { scheduledAtMs: 2, result: 'running' },
+  ] as Partial<ScheduleAttempt>[] as ScheduleAttempt[];
+  const first = rankAttempts(entries).filter(({ rank }) => rank === 0);
+  expect(first.map(({ entry }) => entry.scheduledAtMs)).toEqual([1, 0]);
+});
+
 test('five lost runs all stay in the history, despite their retries and those of later runs', async () => {
   const { cluster } = singleNode(
     { cron: EVERY_SECOND, retryDelaysMs: [0, 0, 0] },
