@@ -31,7 +31,7 @@ describe.each(TARGETS)('the page of a %s that follows', (name, kind, targetOf) =
     const { page, live } = await open(service, follower);
     expect(await texts(page, '#members, #verdict')).toEqual([
       'All members are responding. The cluster tolerates 1 more failure.',
-      'This instance has no jobs',
+      'This instance has no whileLeader job or schedule',
     ]);
     service.kill(victim);
     await live.advance(3_000);

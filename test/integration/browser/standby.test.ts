@@ -14,5 +14,7 @@ test('the dashboard shows that a replica stands by, and why, without an alarm', 
   const page = await openPage(await listen(dashboard(old.process, { authorize: () => true })));
   await page.locator('#state', { hasText: 'standing by' }).waitFor();
   expect(await page.locator('#health.quiet').textContent()).toContain('mayLead() returned false');
-  expect(await page.locator('#verdict').textContent()).toBe('This instance has no jobs');
+  expect(await page.locator('#verdict').textContent()).toBe(
+    'This instance has no whileLeader job or schedule',
+  );
 });
