@@ -16,6 +16,7 @@ interface Wording {
 
 const HURRIES_RETRIES = 'A failing run gets its remaining attempts first, without their long delays.';
 const CLEARS_RETRIED_RUN = " If they fail, the extra run's success clears the alarm for that run.";
+const REDO_FIRST = 'To redo a lost run, go back and choose its “Run again” first.';
 
 const dialog = find<HTMLDialogElement>('confirm');
 let onAccepted = (): void => {};
@@ -63,27 +64,26 @@ function queryOf(action: Action, atMs: number): Record<string, string> {
 function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Wording {
   const name = `“${schedule.name}”`;
   switch (action) {
-    case 'runNow':
+    case 'runNow': {
+      const alarm = describeClearedLoss(schedule, Infinity);
+      const clears = alarm && ` If this run succeeds, it clears ${alarm}. ${REDO_FIRST}`;
       return {
         verb: 'Run now',
         question: `Run ${name} now?`,
-        effect: `The leader starts an extra run for the current time, after any run in progress. ${HURRIES_RETRIES}${schedule.lastRun?.retryAtMs ? CLEARS_RETRIED_RUN : ''}${describeClearedLoss(schedule, Infinity)}`,
+        effect: `The leader starts an extra run for the current time, after any run in progress. ${HURRIES_RETRIES}${schedule.lastRun?.retryAtMs ? CLEARS_RETRIED_RUN : ''}${clears}`,
         done: `Requested a run of ${name}.`,
       };
+    }
     case 'runAgain': {
       const time = moment(atMs, schedule.timeZone);
-      const { lastRun } = schedule;
-      const isOtherUnfinished =
-        lastRun !== null &&
-        lastRun.scheduledAtMs !== atMs &&
-        (lastRun.result === 'running' || lastRun.retryAtMs !== null);
-      const caution = isOtherUnfinished ? ` Another run is unfinished. ${HURRIES_RETRIES}` : '';
+      const alarm = describeClearedLoss(schedule, atMs);
+      const clears = alarm && ` If this run succeeds, it can clear ${alarm}. ${REDO_FIRST}`;
       const outcome = outcomeOfRun(schedule, atMs);
       const aborted = outcome?.wasAborted ? `${describeAbortedReturn(outcome)} ` : '';
       return {
         verb: 'Run again',
         question: `Run ${name} again?`,
-        effect: `${aborted}The job receives ${time} as its scheduled time. Work that an earlier attempt has done may be repeated.${caution}${describeClearedLoss(schedule, atMs)}`,
+        effect: `${aborted}The job receives ${time} as its scheduled time. Work that an earlier attempt has done may be repeated.${describeOtherRun(schedule, atMs)}${clears}`,
         done: `Requested the run of ${name} for ${time}.`,
       };
     }
@@ -118,12 +118,25 @@ function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Word
   }
 }
 
-/** The success of a run for `atMs` clears the lost runs if it is later than all of them. */
+/** Warns of an unfinished run that goes before the requested one, or returns an empty string. */
+function describeOtherRun(schedule: ScheduleReport, atMs: number): string {
+  const { lastRun } = schedule;
+  if (lastRun === null || lastRun.scheduledAtMs === atMs) return '';
+  if (lastRun.result !== 'running' && lastRun.retryAtMs === null) return '';
+  const alarm = describeClearedLoss(schedule, lastRun.scheduledAtMs);
+  const clears = alarm && ` If that run succeeds, it can clear ${alarm}. Note the lost times first.`;
+  return ` Another run is unfinished. ${HURRIES_RETRIES}${clears}`;
+}
+
+/**
+ * Names the alarm that the success of a run for `atMs` can clear, or returns an empty string. That run must be later
+ * than every lost run, even one that has since been redone, which a report does not show.
+ */
 function describeClearedLoss({ lostRuns, lostRunCount }: ScheduleReport, atMs: number): string {
   if (lostRuns === undefined || atMs <= lostRuns.lastMs) return '';
   const runs = lostRunCount === undefined ? 'the lost runs' : count(lostRunCount, 'lost run');
   const more = lostRunCount === MAX_COUNTED_RUNS ? ' or more' : '';
-  return ` If this run succeeds, it clears the alarm for ${runs}${more}, but redoes none. To redo a lost run, go back and choose its “Run again” first.`;
+  return `the alarm for ${runs}${more}, but redoes none`;
 }
 
 function confirm(question: string, effect: string, verb: string): Promise<boolean> {
