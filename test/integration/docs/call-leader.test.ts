@@ -80,6 +80,35 @@ test.concurrent('a handover waits for the call in progress, and passes later cal
   expect(survivors.map(({ ip }) => `200 closed by ${ip}`)).toContain(await later);
 });
 
+test.concurrent('a call that hangs does not block the calls of the next leadership', async ({ expect }) => {
+  await using workspace = await Workspace.create();
+  const replica = `new Replica({ record: new MemoryRecord(), leaderTimeoutMs: 1_000, handoverMs: 100 })`;
+  const prelude = `
+    import { Replica } from 'raftbeat/replicas';
+    import { MemoryRecord } from 'raftbeat/testing';
+    let calls = 0;`;
+  const hangOnce = `
+    if (++calls === 1) await raft.resign().then(() => new Promise(() => console.log('hanging')));`;
+  const code = RECIPE.replace(/(?<=ATTEMPT_TIMEOUT_MS = )[\d_]+/, '500')
+    .replace('fromEnv({ http: { server } })', replica)
+    .replace('return { status: 200', `${hangOnce} $&`);
+  const [node] = await start(workspace, `${prelude}\n${code}`, 1);
+  assert(node);
+  const call = () => post(node.ip, '/leader/close-books');
+  const hung = (async () => {
+    while ((await call()).startsWith('503'));
+  })();
+  hung.catch(() => {}); // It ends with the process.
+  await node.run.says(/hanging/);
+  await expect.poll(call, { timeout: PATIENCE_MS }).toMatch(/^200 /);
+});
+
+test.concurrent('code that is added below the recipe runs', async ({ expect }) => {
+  await using workspace = await Workspace.create();
+  const [node] = await start(workspace, `${RECIPE}\nconsole.log('added');`, 1);
+  expect(await node!.run.says(/added/)).toBeTruthy();
+});
+
 test.concurrent('a leader route that this release lacks answers 503, so that callers retry', async ({
   expect,
 }) => {
