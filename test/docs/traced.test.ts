@@ -2,10 +2,10 @@
 import { SpanStatusCode, trace } from '@opentelemetry/api';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { traced } from '../../examples/recipes/traced.ts';
-import { elected } from '../support/schedules/service.ts';
+import { elected, type Service } from '../support/schedules/service.ts';
 
-test('each attempt gets a root span that lasts until it ends, and a failed run is still retried', async () => {
-  const service = await elected('replicas');
+/** Returns the spans that have ended. */
+function recordSpans(service: Service): readonly object[] {
   const spans: object[] = [];
   function startActiveSpan(name: string, options: object, job: (span: object) => unknown): unknown {
     const startedAt = service.world.now;
@@ -18,7 +18,12 @@ test('each attempt gets a root span that lasts until it ends, and a failed run i
   }
   const getTracer = vi.spyOn(trace, 'getTracer').mockReturnValue({ startActiveSpan } as never);
   onTestFinished(() => getTracer.mockRestore());
+  return spans;
+}
 
+test('each attempt gets a root span that lasts until it ends, and a failed run is still retried', async () => {
+  const service = await elected('replicas');
+  const spans = recordSpans(service);
   const job = traced('report', async ({ attempt }) => {
     await service.leader.work(200);
     if (attempt === 1) throw new Error('no printer');
@@ -36,4 +41,12 @@ test('each attempt gets a root span that lasts until it ends, and a failed run i
     { ...span(1), error: 'no printer', status: { code: SpanStatusCode.ERROR } },
     span(2),
   ]);
+});
+
+test('the span of an attempt that has timed out is an error, even if its job returns', async () => {
+  const service = await elected('replicas');
+  const spans = recordSpans(service);
+  const job = traced('report', () => service.leader.work(200));
+  await service.add({ cron: '14 22 * * *', timeoutMs: 100, maxAttempts: 1 }, job).runTo(50);
+  expect(spans).toMatchObject([{ status: { code: SpanStatusCode.ERROR } }]);
 });
