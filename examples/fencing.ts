@@ -6,14 +6,15 @@
  *     export NODE_ENV=development M=127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003
  *     node examples/fencing.ts 127.0.0.1:3001 $M redis://127.0.0.1:6379
  *
- * The last argument can also be a `postgres://` URL or the HTTP URL of an S3 object. To keep the demonstration
- * short, the nodes have a 500 ms election timeout, no secret, and no store, so their tokens start again at 1 if
- * all of them restart. In a service, use `fromEnv`.
+ * The last argument can also be a `postgres://` or `mongodb://` URL, or the HTTP URL of an S3 object. To keep the
+ * demonstration short, the nodes have a 500 ms election timeout, no secret, and no store, so their tokens start
+ * again at 1 if all of them restart. In a service, use `fromEnv`.
  */
 import { setTimeout as work } from 'node:timers/promises';
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import type { Guarded } from './fencing/guarded.ts';
+import { inMongo } from './fencing/mongodb.ts';
 import { inPostgres } from './fencing/postgres.ts';
 import { inRedis } from './fencing/redis.ts';
 import { inS3 } from './fencing/s3.ts';
@@ -48,10 +49,14 @@ await raft.whileLeader(async ({ signal, fencingToken }) => {
 await report.close();
 
 function open(text: string): Promise<Guarded> {
+  // A MongoDB URL can list several hosts, which URL.parse() rejects.
+  if (/^mongodb(\+srv)?:/.test(text)) return inMongo(text);
   const url = URL.parse(text);
   if (url?.protocol === 'redis:' || url?.protocol === 'rediss:') return inRedis(url.href);
   if (url?.protocol === 'postgres:' || url?.protocol === 'postgresql:') return inPostgres(text);
   // fetch() rejects a URL with a password, and quotes it in the error.
   if ((url?.protocol === 'http:' || url?.protocol === 'https:') && !url.password) return inS3(text);
-  throw new Error('the last argument must be a Redis or PostgreSQL URL, or an HTTP URL without a password');
+  throw new Error(
+    'the last argument must be a Redis, PostgreSQL or MongoDB URL, or an HTTP URL without a password',
+  );
 }

@@ -134,7 +134,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   examples: {
     about: 'the example programs',
-    needs: 'redis-server and postgresql for some tests',
+    needs: 'redis-server, postgresql and micromamba for some tests',
     minutes: 1,
     folders: ['integration/examples'],
   },

@@ -15,7 +15,7 @@ import { Project } from './project.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const PACKAGES =
-  '@logtape/logtape @nestjs amqplib bullmq close-with-grace croner express fastify ioredis mqtt mysql2 pg redis tsx';
+  '@logtape/logtape @nestjs amqplib bullmq close-with-grace croner express fastify ioredis mongodb mqtt mysql2 pg redis tsx';
 const SOURCES = '**/*.{ts,mjs}';
 /** The ports that the commands name. Each test replaces them with free ones. */
 const PORTS = ['3001', '3002', '3003', '7001', '7002', '7003'];

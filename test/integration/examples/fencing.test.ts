@@ -1,17 +1,24 @@
 import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { MongoClient } from 'mongodb';
 import { RaftNode } from 'raftbeat';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { Guarded } from '../../../examples/fencing/guarded.ts';
+import { inMongo } from '../../../examples/fencing/mongodb.ts';
 import { inPostgres } from '../../../examples/fencing/postgres.ts';
 import { inRedis } from '../../../examples/fencing/redis.ts';
 import { inRegistry } from '../../../examples/fencing/registry.ts';
 import { inS3 } from '../../../examples/fencing/s3.ts';
 import { cleanups } from '../../support/cleanups.ts';
 import { isInstalled } from '../../support/debian.ts';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.ts';
 import { freeAddresses } from '../../support/ports.ts';
 import { type Run, runExample, until } from '../../support/runs.ts';
+import { findMongo, startMongod } from '../../support/servers/mongo.ts';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.ts';
 import { REDIS, Server } from '../../support/servers/server.ts';
 import { proxyTo } from '../../support/transports/proxy.ts';
@@ -47,6 +54,16 @@ async function startRedis(): Promise<Store> {
   return { url: `redis://${server.address}`, end: () => server.end() };
 }
 
+async function startMongo(): Promise<Store> {
+  const directory = mkdtempSync(join(tmpdir(), 'raftbeat-mongodb-'));
+  const server = await startMongod(mongo as string, directory);
+  return {
+    // In an outage, a write waits this long before it fails.
+    url: `mongodb://${server.address}/test?serverSelectionTimeoutMS=${STEADY_TIMEOUT_MS}`,
+    end: () => server.end().then(() => rmSync(directory, { recursive: true, force: true })),
+  };
+}
+
 /**
  * Starts a TCP relay to `url`. While the relay is down, it drops every connection, as a restarting server
  * does.
@@ -75,9 +92,11 @@ async function startRelay(url: string): Promise<{ readonly url: string; setDown(
 
 const canStartRedis = await isInstalled('redis-server');
 const canStartPostgres = await hasPostgres();
+const mongo = await findMongo();
 const KINDS = [
   { name: 'Redis', isAvailable: canStartRedis, start: startRedis, open: inRedis },
   { name: 'PostgreSQL', isAvailable: canStartPostgres, start: startPostgres, open: inPostgres },
+  { name: 'MongoDB', isAvailable: mongo !== null, start: startMongo, open: inMongo },
   { name: 'an object store', isAvailable: true, start: startS3, open: inS3 },
 ];
 
@@ -161,6 +180,47 @@ function fencingTests({ start, open }: (typeof KINDS)[number]): void {
     expect((await report.read())?.token).toBeGreaterThan(staleToken);
   });
 }
+
+describe.skipIf(mongo === null)("a document's first write in MongoDB", () => {
+  let url: string;
+  beforeAll(async () => {
+    const store = await startMongo();
+    url = store.url;
+    return () => store.end();
+  });
+
+  async function open(name: string): Promise<Guarded> {
+    const report = await inMongo(url, name);
+    cleanups.push(() => report.close());
+    return report;
+  }
+
+  test('never rejects the highest token, even if a stale one creates the document at the same moment', async () => {
+    for (let round = 0; round < 30; round++) {
+      const [stale, current] = [await open(`race-${round}`), await open(`race-${round}`)];
+      const [, isWritten] = await Promise.all([stale.write(1, 'stale'), current.write(2, 'current')]);
+      expect([isWritten, await current.read()]).toEqual([true, { token: 2, value: 'current' }]);
+    }
+  });
+
+  test.each([{}, { token: null }])('succeeds on an existing document with %j', async (fields) => {
+    await using client = new MongoClient(url);
+    const reports = client.db().collection<{ _id: string }>('reports');
+    const _id = JSON.stringify(fields);
+    await reports.insertOne({ _id, ...fields, ...{ owner: 'billing' } });
+    const report = await open(_id);
+    expect([await report.write(3, '$first'), await report.write(2, 'late')]).toEqual([true, false]);
+    expect(await reports.findOne({ _id })).toEqual({ _id, owner: 'billing', token: 3, value: '$first' });
+  });
+
+  test('reports the violation of another unique index, instead of a stale token', async () => {
+    await using client = new MongoClient(url);
+    const partialFilterExpression = { value: 'unique' };
+    await client.db().collection('reports').createIndex('value', { unique: true, partialFilterExpression });
+    expect(await (await open('one')).write(1, 'unique')).toBe(true);
+    await expect((await open('other')).write(1, 'unique')).rejects.toMatchObject({ code: 11_000 });
+  });
+});
 
 test('the registry fencing example rejects a stale token', async () => {
   await using raft = new RaftNode({ ip: 'a', registry: true });
