@@ -1,7 +1,9 @@
 // Checks the manual's advice about schedules on three instances, on virtual time.
 import { Cron } from 'croner';
+import type { RaftNode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { elected, Service } from '../support/schedules/service.ts';
+import { HOLD } from '../support/virtual/network.ts';
 import { readDocument } from './documents.ts';
 
 test('a time that differs between the instances runs a job twice', async () => {
@@ -87,3 +89,32 @@ describe('when the database is down', () => {
     expect(aborted()).toEqual({ job: true, run: true });
   });
 });
+
+test.each([
+  { usesIfTimestamp: true, cursor: 2 },
+  { usesIfTimestamp: false, cursor: 1 },
+])(
+  "only ifTimestamp keeps a write in flight from undoing its retry's: %o",
+  async ({ usesIfTimestamp, cursor }) => {
+    const service = await elected('nodes');
+    const holder = service.leader;
+    service.add({ cron: '30 * * * * *' }, async ({ attempt, signal }, instance) => {
+      const node = instance.process as RaftNode;
+      const last = await node.readDatum('cursor');
+      await instance.work(2_000);
+      signal.throwIfAborted();
+      await node.publish('cursor', attempt, usesIfTimestamp ? { ifTimestamp: last?.timestamp ?? 0 } : {});
+    });
+    await service.runTo(10.5);
+    await service.finish<unknown>(holder.raft.resign());
+    service.network.treatType('writes', (_from, _to, request) =>
+      JSON.stringify(request).includes('"key":"cursor"') ? HOLD : null,
+    );
+    await service.runTo(30);
+    const stored = () => (service.leader.process as RaftNode).getDatum('cursor')?.value;
+    expect(stored()).toBe(2);
+    service.network.release();
+    await service.runTo(31);
+    expect(stored()).toBe(cursor);
+  },
+);
