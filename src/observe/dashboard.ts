@@ -1,6 +1,7 @@
 /** @module raftbeat/dashboard */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
 import { checkOption, type ErrorReply, RaftError } from '../core/errors.ts';
 import type { RaftHost } from '../host/host.ts';
 import type { Elector } from '../runtime/elector.ts';
@@ -69,7 +70,7 @@ export interface Dashboard {
    * Serves a request of `node:http`, Express or NestJS. In Fastify, pass `request.raw` and `reply.hijack().raw`.
    * In Koa, pass `ctx.req` and `ctx.res`, and return the result from your middleware.
    */
-  (request: IncomingMessage, response: ServerResponse): void;
+  (request: IncomingMessage | Http2ServerRequest, response: ServerResponse | Http2ServerResponse): void;
   /** Serves a request of the Fetch API, as in a Next.js route. The function is bound, and never rejects. */
   readonly fetch: (request: Request) => Promise<Response>;
 }
@@ -135,7 +136,8 @@ export function dashboard<FrameworkRequest = IncomingMessage>(
     const { status, headers, body } = await serve({ method, query: queryOf(url), header }, request);
     return new Response(method === 'HEAD' ? null : body, { status, headers });
   };
-  return Object.assign(handler, { fetch });
+  // HTTP/2's compatibility API works alike, but TypeScript cannot call `writeHead` on a union of the two responses.
+  return Object.assign(handler, { fetch }) as Dashboard;
 }
 
 function validate<FrameworkRequest>(

@@ -1,5 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
+import * as http2 from 'node:http2';
+import { text } from 'node:stream/consumers';
 import { createAdaptorServer } from '@hono/node-server';
 import express from 'express';
 import { rateLimit } from 'express-rate-limit';
@@ -83,6 +85,17 @@ describe.each([
     expect(await start(new HttpTransport({ server }), ip)).not.toHaveBeenCalled();
     expect(await ask(await client(), ip)).toEqual(SNAPSHOT);
   });
+});
+
+// The types of Koa 4 say that `ctx.req` can be an HTTP/2 request, so the handler must accept one.
+test('the dashboard serves Koa over HTTP/2', async () => {
+  const { jobs } = await startDashboard();
+  const server = http2.createServer(new Koa().use((ctx) => jobs(ctx.req, ctx.res)).callback());
+  const ip = await freeAddress();
+  await once(server.listen(Number(ip.split(':')[1]), '127.0.0.1'), 'listening');
+  const session = http2.connect(`http://${ip}`);
+  cleanups.push(() => session.close(() => server.close()));
+  expect(await text(session.request({ ':path': '/jobs?json' }))).toContain('"report"');
 });
 
 test('the dashboard names the remedy if Koa does not wait for it', async () => {
