@@ -55,15 +55,21 @@ export class IdleMix {
     const mix = service.instances.map((each) => `${each.ip} ${this.#roles.get(each)}`).join(', ');
     if (elected.length > 0) throw new Error(`restless: ${elected.join(', ')} were elected among ${mix}`);
     const { leader } = service;
+    // Only standbys and replicas with priority 0 may be left.
+    if (leader === undefined && !service.instances.some((each) => this.#mayLead(each))) return;
     if (leader === undefined) throw new Error(`leaderless: ${mix}`);
     if (this.#roles.get(leader) === 'web' && service.instances.some((each) => this.#couldWork(each)))
       throw new Error(`starved: ${leader.ip} leads among ${mix}`);
   }
 
   #couldWork(instance: Instance): boolean {
+    return this.#jobs.has(instance) && this.#mayLead(instance);
+  }
+
+  #mayLead(instance: Instance): boolean {
     const { kind, members } = this.#service;
     const hasPriority = members.some(({ ip, priority }) => ip === instance.ip && priority !== 0);
-    return this.#jobs.has(instance) && hasPriority && (kind === 'nodes' || instance.mayLead);
+    return hasPriority && (kind === 'nodes' || instance.mayLead);
   }
 
   #assignRole(instance: Instance): void {

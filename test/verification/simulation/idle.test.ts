@@ -50,11 +50,21 @@ const BUGS: readonly (readonly [kind: Kind, bug: string, failure: RegExp, plant:
       return right(entry) && this.deferralMs === 0;
     }),
   ],
+  [
+    'replicas',
+    'a replica without jobs never replaces a lease',
+    /^leaderless/,
+    wrong(TurnTaking, 'idleWaitMs', (right, entry) => (right(entry) > 0 ? Infinity : 0)),
+  ],
 ];
 
 describe('a mix of instances with and without jobs', () => {
   test.each<Kind>(['nodes', 'replicas'])('of %s comes to rest where jobs can run', async (kind) => {
     expect(await firstFailure(kind, seedCount(100))).toBeNull();
+  });
+
+  test('of replicas needs no leader if each one stands by or has priority 0', async () => {
+    await expect(new IdleMix('replicas', 1_443_026_507).check()).resolves.toBeUndefined();
   });
 
   test.each(BUGS)('of %s shows the bug that %s', async (kind, _, failure, plant) => {
