@@ -59,7 +59,13 @@ const MUTANTS: readonly Mutant[] = [
     'this.#onFailure(error, true);',
     'if (error) return true;',
   ],
-  [5, 'a lost reply does not depose the leader', 'record-lease', 'await this.refresh();', ''],
+  [
+    5,
+    'a lost reply does not depose the leader',
+    'record-lease',
+    'timeoutMs })) return true;\n      await this.refresh();',
+    'timeoutMs })) return true;',
+  ],
   [
     6,
     'a stopping leader renews the lease until its job has ended, then releases it',
@@ -85,8 +91,8 @@ const MUTANTS: readonly Mutant[] = [
     8,
     'a replica that has seen a later term waits a full timeout for a released lease from a backup',
     'record-lease',
-    'term >= this.highestTerm',
-    'true',
+    'this.#id && term >= this.highestTerm',
+    'this.#id',
   ],
   [
     8,
