@@ -76,3 +76,42 @@ export class ReplicaSet {
     rmSync(this.directory, { recursive: true, force: true });
   }
 }
+
+/** A sharded cluster: a router, a config server and two shards. Each replica set has one member. */
+export class ShardedCluster {
+  readonly #directory = mkdtempSync(join(tmpdir(), 'raftbeat-mongodb-'));
+  readonly #servers: Server[] = [];
+  url = '';
+
+  static async start(bin: string): Promise<ShardedCluster> {
+    const cluster = new ShardedCluster();
+    const [config, ...shards] = await Promise.all([
+      cluster.#startSet(bin, 'config', '--configsvr'),
+      cluster.#startSet(bin, 'one', '--shardsvr'),
+      cluster.#startSet(bin, 'two', '--shardsvr'),
+    ]);
+    const router = await Server.start({
+      name: join(bin, 'mongos'),
+      args: (port) => [`--port=${port}`, '--bind_ip=127.0.0.1', '--nounixsocket', `--configdb=${config}`],
+    });
+    cluster.#servers.push(router);
+    await router.waitUntilReady(() => command(router, { ping: 1 }));
+    for (const addShard of shards) await command(router, { addShard });
+    cluster.url = `mongodb://${router.address}/test`;
+    return cluster;
+  }
+
+  async end(): Promise<void> {
+    await Promise.all(this.#servers.map((server) => server.end()));
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  /** Returns the replica set's address, as `name/host:port`. */
+  async #startSet(bin: string, name: string, role: string): Promise<string> {
+    const member = await startMongod(bin, this.#directory, role, `--replSet=${name}`);
+    this.#servers.push(member);
+    await member.waitUntilReady(() => command(member, { ping: 1 }));
+    await command(member, { replSetInitiate: { _id: name, members: [{ _id: 0, host: member.address }] } });
+    return `${name}/${member.address}`;
+  }
+}
