@@ -232,6 +232,17 @@ test.each(["default-src 'self'", "connect-src 'none'"])(
   },
 );
 
+test('"Stop requested run" does not say that it aborts the run in progress', async () => {
+  const service = (await elected('replicas')).add({}, (_, on) => on.work(5_000));
+  await service.runTo(11.5);
+  const [follower] = service.followers;
+  await service.finish(follower.control.runNow());
+  const { page } = await open(handlerOf(follower));
+  await page.getByRole('button', { name: /^report/ }).click();
+  await page.getByRole('button', { name: 'Stop requested run' }).click();
+  expect(await page.innerText('#effect')).toMatch(/^If this run has started, its signal is aborted\./);
+});
+
 test('stops a requested run and the run in progress, and then offers to run it again', async () => {
   const service = (await elected('replicas')).add({}, (_, on) => on.work(5_000).then(fail));
   await service.runTo(11.5);
