@@ -29,8 +29,8 @@ describe.skipIf(mongo === null)('fencing in a sharded MongoDB collection', () =>
     return () => client.close();
   });
 
-  async function open(name: string): Promise<Guarded> {
-    const report = await inMongo(cluster.url, name);
+  async function open(name: string, query = ''): Promise<Guarded> {
+    const report = await inMongo(cluster.url + query, name);
     cleanups.push(() => report.close());
     return report;
   }
@@ -41,6 +41,13 @@ describe.skipIf(mongo === null)('fencing in a sharded MongoDB collection', () =>
     const report = await open(_id);
     expect([await report.write(6, 'current'), await report.write(5, 'stale')]).toEqual([true, false]);
     expect(await reports.find({ _id }).toArray()).toEqual([{ _id, tenant, token: 6, value: 'current' }]);
+  });
+
+  test('accepts the current token even if two shards hold the same _id', async () => {
+    await reports.insertMany([{ _id: 'twice', tenant: 'zenith' }, { _id: 'twice' }]);
+    // Without retryable writes, the update counts a match on each shard.
+    const report = await open('twice', '?retryWrites=false');
+    expect([await report.write(6, 'current'), await report.write(5, 'stale')]).toEqual([true, false]);
   });
 
   test('keeps one document with the highest token, even if a stale one creates it at the same moment', async () => {
