@@ -18,7 +18,7 @@ const TESTS = {
   // Joining a cluster involves several nodes and restarts, so the joining rules are tested on whole nodes.
   // So is the choice of a successor, which depends on their jobs.
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|jobs\/(slow-successor|successor-rule)|node\/(failed-requests|first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
-  node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-).*|unit\/(transports\/(bus-link|message-size|replayed-writes|required-authentication)|env\/mistakes|stores\/stored-voters|core\/registry\/quorum-loss|host\/deploy-gate|observe\/(member-survey|truthful-reports)|schedule\/(alert-status|calls-of-a-run|history-space|kept-results|options|logs-and-metrics|lost-in-any-order|registry-lease|waiting-writes))|stress\/fuzz\/(controller|decode))\.test\.ts$/,
+  node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-|failed-command-).*|unit\/(transports\/(bus-link|message-size|replayed-writes|required-authentication)|env\/mistakes|stores\/stored-voters|core\/registry\/quorum-loss|host\/deploy-gate|observe\/(member-survey|truthful-reports)|schedule\/(alert-status|calls-of-a-run|history-space|kept-results|options|logs-and-metrics|lost-in-any-order|registry-lease|waiting-writes))|stress\/fuzz\/(controller|decode))\.test\.ts$/,
   jobs: /^unit\/(jobs\/.*|replicas\/successor-order|schedule\/(attempts|beside-a-poller|calls-of-a-run|late-results|registry-lease|run-lease|stop-in-run|waiting-writes))\.test\.ts$/,
   operations:
     /^unit\/(observe\/(dashboard-actions|member-survey|page-reruns|unreadable-state)|transports\/schedules-command|wire\/time)\.test\.ts$/,
