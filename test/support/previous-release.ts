@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 /** The last release, which the tests upgrade from. CONTRIBUTING.md says how to replace it. */
-export const PREVIOUS_VERSION = '1.0.0-rc.18';
+export const PREVIOUS_VERSION = '1.0.0-rc.19';
 export const PREVIOUS_TARBALL: string = fileURLToPath(
   new URL(`../compat/upgrades/raftbeat-${PREVIOUS_VERSION}.tgz`, import.meta.url),
 );
