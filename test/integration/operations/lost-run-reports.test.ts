@@ -1,4 +1,4 @@
-// Checks "Reports of lost runs" in protocol.md: where a loss shows if its warning or its health entry is missing.
+// Checks "Reports of lost runs" in protocol.md: where a loss shows if its event or its health entry is missing.
 import { Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import type { ScheduleOptions } from 'raftbeat/schedule';
@@ -13,6 +13,7 @@ import {
   type Instance,
   KINDS,
   type Kind,
+  type Service,
 } from '../../support/schedules/service.ts';
 import { Scrapes } from './scrapes.ts';
 
@@ -29,28 +30,31 @@ async function lostRunOf(registry: Registry): Promise<number | undefined> {
   return metric?.values[0]?.value;
 }
 
+type Interruption = 'crashes' | 'is disconnected';
+
+/** Keeps the reply to the next write of a loss from its writer. Returns the other instances, 5 s after `healAt`. */
+async function interruptWriter(service: Service, how: Interruption, healAt: number): Promise<Instance[]> {
+  await service.world.until(() => service.record.value?.includes('"loss"') === true, 10 * L);
+  const writer = service.leader;
+  const others = service.followers;
+  if (how === 'crashes') service.kill(writer);
+  else writer.isDisconnected = true;
+  const heal = service.network.isolate(writer.ip);
+  await service.runTo(healAt);
+  heal();
+  writer.isDisconnected = false;
+  await service.runTo(healAt + 5);
+  return others;
+}
+
 /** Returns a service at 135 s, whose leader has stored a skip of the run for 40 s, but never learned that. */
-async function withUnconfirmedSkip(
-  kind: Kind,
-  how: 'crashes' | 'is disconnected',
-  options: Partial<ScheduleOptions> = {},
-) {
+async function withUnconfirmedSkip(kind: Kind, how: Interruption, options: Partial<ScheduleOptions> = {}) {
   const service = await elected(kind, { usesRecord: true });
   await service.add({ ...EVERY_MINUTE, ...options }).runTo(10);
   service.isRecordDown = true;
   await service.runTo(110);
   service.isRecordDown = false;
-  const writer = service.leader;
-  const others = service.followers;
-  await service.world.until(() => service.record.value?.includes('"skipped"') === true, 10 * L);
-  if (how === 'crashes') service.kill(writer);
-  else writer.isDisconnected = true;
-  const heal = service.network.isolate(writer.ip);
-  await service.runTo(130);
-  heal();
-  writer.isDisconnected = false;
-  await service.runTo(135);
-  return { service, others };
+  return { service, others: await interruptWriter(service, how, 130) };
 }
 
 describe.each(KINDS)('on %s,', (kind) => {
@@ -92,6 +96,34 @@ describe.each(KINDS)('on %s,', (kind) => {
     const { service } = await withUnconfirmedSkip(kind, 'is disconnected');
     await service.runTo(165);
     expect(service.messages('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(iso(40))]);
+  });
+
+  test('a leader that gives up on an interrupted run and crashes emits no event, but the loss shows', async () => {
+    const service = await elected(kind, { usesRecord: true });
+    service.add({ ...EVERY_MINUTE, maxAttempts: 1, runLeaseMs: 0 }, ({ scheduledAt }, instance) =>
+      instance.work(scheduledAt.toISOString() === iso(40) ? 5_000 : 0),
+    );
+    await service.runTo(41);
+    const { leader } = service;
+    service.kill(leader);
+    void service.launch(leader.ip).add({ ...EVERY_MINUTE, maxAttempts: 1, runLeaseMs: 0 });
+    const others = await interruptWriter(service, 'crashes', 70);
+    const registries = others.map(exported);
+    const lostRuns = () => Promise.all(registries.map(lostRunOf));
+    for (const { faults } of others)
+      expect(faults).toMatchObject(fault('failed', `gave up on the run for ${iso(40)}`));
+    expect(await lostRuns()).toEqual([1, 1]);
+
+    await service.runTo(105);
+    expect(await lostRuns()).toEqual([0, 0]);
+    for (const { faults, status, attempts } of others) {
+      expect(faults).toEqual([]);
+      expect(status.recentlyLostRuns).toEqual({ firstMs: START + 40_000, lastMs: START + 40_000 });
+      expect(attempts).toContainEqual(
+        expect.objectContaining({ scheduledAtMs: START + 40_000, result: 'interrupted' }),
+      );
+    }
+    expect(service.messages('JOB_FAILED')).toEqual([]);
   });
 
   test.runIf(hasPromtool)('a skip without a warning fires ScheduleLostRun', async () => {

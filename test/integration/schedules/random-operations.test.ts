@@ -44,6 +44,15 @@ const NO_CATCH_UP_WARNING = wrong(Reports, 'skipped', (right, loss, reason, isFa
   if (!reason.includes('catchUp')) right(loss, reason, isFault);
 });
 
+const NO_GIVE_UP_ERROR = wrong(Reports, 'attemptEnded', (right, run, ...rest) => {
+  if (run.retryAtMs !== null) right(run, ...rest);
+});
+
+/** Affects only a leader that gives up on another leader's attempt, which it reports once its write is confirmed. */
+const NO_TAKEOVER_ERROR = wrong(Reports, 'attemptEnded', (right, run, limit, what, cause) => {
+  if (run.retryAtMs !== null || !what.includes('no recorded result')) right(run, limit, what, cause);
+});
+
 const NO_LOSS_IN_HEALTH = wrong(Reports, 'fault', (right, state) =>
   right(state)?.state === 'failed' ? null : right(state),
 );
@@ -110,20 +119,27 @@ test('a former leader that gets no replies reports its unrecorded result once', 
   new Operations('nodes', 7).check(new AimedOutages(7, { hasOneWay: true })));
 
 describe.each([
-  ['gets no reply until its write has been replaced', 'nodes', 1_853_410_690, true, [40, 46]],
-  ['crashes before the reply', 'groups', 20_000_074, false, [16, 16]],
-] as const)('if the writer of a skip %s,', (_, kind, seed, hasOneWay, [first, last]) => {
+  ['skips runs gets no reply until its write has been replaced', 'nodes', 1_853_410_690, true, [40, 46]],
+  ['skips a run crashes before the reply', 'groups', 20_000_074, false, [16, 16]],
+  [
+    'gives up on a run gets no reply until its write has been replaced',
+    'replicas',
+    30_000_009,
+    true,
+    [28, 28],
+  ],
+] as const)('if a leader that %s,', (_, kind, seed, hasOneWay, [first, last]) => {
   const check = async () => {
     const story = new Operations(kind, seed);
     await story.check(new AimedOutages(seed, { hasOneWay }));
-    return story.unconfirmedSkips.excused;
+    return story.unconfirmedLosses.excused;
   };
 
-  test('that skip needs no warning', async () => {
+  test('that loss needs no event', async () => {
     expect(await check()).toMatchObject([{ firstMs: START + first * 1_000, lastMs: START + last * 1_000 }]);
   });
 
-  test('that skip must still appear in the health report', () =>
+  test('that loss must still appear in the health report', () =>
     expect(planted([NO_LOSS_IN_HEALTH], check)).rejects.toThrow(/(lost|late) without a report/));
 });
 
@@ -145,16 +161,21 @@ test("Operations detects that a host's health report omits every lost run", asyn
   expect(await planted([NO_LOSS_IN_HEALTH], checkSeeds)).toMatch(violation);
 });
 
-test.each([
+describe.each([
   ['nodes with a registry', 'nodes', false],
   ['nodes with a record', 'nodes', true],
   ['groups', 'groups', true],
   ['replicas', 'replicas', true],
-] as const)('Operations detects that %s never emit SCHEDULE_SKIPPED', async (_, kind, usesRecord) => {
-  const violation = /(lost|late) without a report/;
-  const create = (seed: number) => new Operations(kind, seed, undefined, { usesRecord, runLeaseMs: 0 });
-  for (const plant of [NO_SKIP_WARNING, NO_CATCH_UP_WARNING])
-    expect(await planted([plant], () => findFailure(violation, create))).toMatch(violation);
+] as const)('Operations detects that %s', (_, kind, usesRecord) => {
+  test.each([
+    ['never emit SCHEDULE_SKIPPED', [NO_SKIP_WARNING, NO_CATCH_UP_WARNING]],
+    ['never emit JOB_FAILED when they give up on a run', [NO_GIVE_UP_ERROR, NO_TAKEOVER_ERROR]],
+  ])('%s', async (_bug, plants) => {
+    const violation = /(lost|late) without a report/;
+    const create = (seed: number) => new Operations(kind, seed, undefined, { usesRecord, runLeaseMs: 0 });
+    for (const plant of plants)
+      expect(await planted([plant], () => findFailure(violation, create))).toMatch(violation);
+  });
 });
 
 test.each([

@@ -7,7 +7,7 @@ import { L } from '../constants.ts';
 import { type AimedOutages, expectOneErrorPerResult } from './outages.ts';
 import { fail, START } from './schedule-cluster.ts';
 import { DEFAULT_RUN_LEASE_MS, FAILOVER_MS, type Instance, type Job, type Kind, Service } from './service.ts';
-import { UnconfirmedSkips } from './unconfirmed-skips.ts';
+import { UnconfirmedLosses } from './unconfirmed-losses.ts';
 
 const PERIOD_MS = 12_000;
 /**
@@ -77,10 +77,10 @@ function rangeIn(message: string): readonly [number, number] {
 /**
  * Puts one schedule through a seeded sequence of deploys, crashes, outages and hung jobs, on instances with
  * different versions. It checks that no attempt starts twice. It also checks that every due run either
- * completes, or is reported both by an event and in the health report. Only an unconfirmed skip needs no event.
+ * completes, or is reported both by an event and in the health report. Only an unconfirmed loss needs no event.
  */
 export class Operations {
-  readonly unconfirmedSkips: UnconfirmedSkips = new UnconfirmedSkips();
+  readonly unconfirmedLosses: UnconfirmedLosses = new UnconfirmedLosses();
   readonly #service: Service;
   readonly #options: Partial<ScheduleOptions>;
   readonly #runLeaseMs: number;
@@ -212,7 +212,7 @@ export class Operations {
         !this.#completed.has(tick) &&
         !this.#abandoned.has(tick) &&
         !this.#isForgotten(tick) &&
-        !this.unconfirmedSkips.excuses(tick) &&
+        !this.unconfirmedLosses.excuses(tick) &&
         !lost.some(([first, last]) => tick >= first && tick <= last),
     );
   }
@@ -260,7 +260,7 @@ export class Operations {
     if (!cron) return;
     if (this.#hardware.chance(0.3)) instance.replyMs = () => 1 + this.#hardware.below(100);
     this.#lives.set(instance, { from: START + world.now, until: Infinity });
-    this.unconfirmedSkips.watch(instance);
+    this.unconfirmedLosses.watch(instance);
     void instance.add({ ...this.#options, cron }, this.#job);
   }
 
@@ -363,7 +363,7 @@ export class Operations {
   #sampleHealth(): void {
     const { instances, kind, world } = this.#service;
     if (instances.some(({ faults }) => faults.length > 0)) this.#faultyAt.push(world.now);
-    this.unconfirmedSkips.sampleHealth(instances);
+    this.unconfirmedLosses.sampleHealth(instances);
     for (const instance of instances)
       if (kind === 'groups' && instance.hasHeldCall && instance.status?.hasRecentLoss)
         this.#heldLosses.push({ instance, time: world.now });

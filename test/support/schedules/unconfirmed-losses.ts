@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { RaftNode } from 'raftbeat';
 import type { SharedRecord } from 'raftbeat/replicas';
 import { decodeDocument } from '../../../src/schedule/state/record-document.ts';
@@ -5,37 +6,46 @@ import type { Loss, State } from '../../../src/schedule/state/state.ts';
 import { describeRuns, rangesOf } from '../../../src/wire/lost-runs.ts';
 import type { Instance } from './service.ts';
 
-interface Skip {
+/** A write that has taken effect, and has changed the lost runs. */
+interface StoredLoss {
   readonly loss: Loss;
-  /** The runs that were lost before, which this skip does not excuse. */
+  /** The runs that were lost before, which this write does not excuse. */
   readonly earlier: Loss | undefined;
-  readonly writer: Instance;
-  readonly writeId: string;
-  isStored: boolean;
   wasInHealth: boolean;
   /** Whether the writer has got a reply to its write, or has read that write back. */
   isConfirmed: boolean;
 }
 
+const VERBS = { skipped: 'skipped', failed: 'gave up on', mixed: 'skipped or gave up on' } as const;
+
 const ignore = (): void => {};
 
 /**
- * Finds the skips for which the specification requires no `SCHEDULE_SKIPPED`, under "Reports of lost runs". It watches
- * only what an instance sends and receives, so a runner that overlooks a confirmation is not excused.
+ * Finds the runs that were skipped or given up, but need no event under "Reports of lost runs" in the specification.
+ * It watches only what an instance sends and receives, so a runner that overlooks a confirmation is not excused.
  */
-export class UnconfirmedSkips {
-  /** By `clearedFromMs`, which is the time of the skip. Later writes copy it. */
-  readonly #skips = new Map<number, Skip>();
-  /** The loss in the state that each instance has received last. */
-  readonly #received = new Map<Instance, Loss | undefined>();
+export class UnconfirmedLosses {
+  /** By `writeId`. An operator's write keeps that id, so only the first sender counts. */
+  readonly #writers = new Map<string, Instance>();
+  /**
+   * The writes that any instance has received, by `writeId`, or null if the loss is not new. The run cannot serve
+   * as the key: several leaders may try to give up on it, and only one of their writes takes effect.
+   */
+  readonly #stored = new Map<string, StoredLoss | null>();
+  /** The loss in the newest of those writes. */
+  #current: Loss | undefined;
 
-  /** The skips that were stored and shown in health, but whose writer could not learn that. */
+  /** The losses that were stored and shown in health, but whose writer could not learn that. */
   get excused(): Loss[] {
     return this.#excused.map(({ loss }) => loss);
   }
 
-  get #excused(): Skip[] {
-    return [...this.#skips.values()].filter(({ wasInHealth, isConfirmed }) => wasInHealth && !isConfirmed);
+  get #excused(): StoredLoss[] {
+    return this.#losses.filter(({ wasInHealth, isConfirmed }) => wasInHealth && !isConfirmed);
+  }
+
+  get #losses(): StoredLoss[] {
+    return [...this.#stored.values()].filter((stored) => stored !== null);
   }
 
   excuses(tick: number): boolean {
@@ -50,14 +60,10 @@ export class UnconfirmedSkips {
 
   sampleHealth(instances: readonly Instance[]): void {
     const messages = instances.flatMap(({ faults }) => faults.map(({ message }) => message));
-    for (const skip of this.#skips.values())
-      skip.wasInHealth ||=
-        skip.isStored &&
-        messages.some((message) =>
-          message.includes(
-            `${skip.loss.cause === 'mixed' ? 'skipped or gave up on' : 'skipped'} the ${describeRuns(skip.loss)};`,
-          ),
-        );
+    for (const stored of this.#losses) {
+      const text = `${VERBS[stored.loss.cause]} the ${describeRuns(stored.loss)};`;
+      stored.wasInHealth ||= messages.some((message) => message.includes(text));
+    }
   }
 
   #watchRegistry(instance: Instance, node: RaftNode): void {
@@ -91,32 +97,22 @@ export class UnconfirmedSkips {
   }
 
   #onSent(writer: Instance, state: State | undefined): void {
-    if (!hasSkip(state) || this.#skips.has(state.loss.clearedFromMs)) return;
-    const { loss, writeId } = state;
-    const progress = { isStored: false, wasInHealth: false, isConfirmed: false };
-    this.#skips.set(loss.clearedFromMs, {
-      loss,
-      earlier: this.#received.get(writer),
-      writer,
-      writeId,
-      ...progress,
-    });
+    if (state && !this.#writers.has(state.writeId)) this.#writers.set(state.writeId, writer);
   }
 
+  /** A write is based on a state that its writer has received, so writes first arrive here in their stored order. */
   #onReceived(receiver: Instance, state: State | undefined): void {
-    this.#received.set(receiver, state?.loss);
-    if (!hasSkip(state)) return;
-    const skip = this.#skips.get(state.loss.clearedFromMs);
-    if (skip === undefined) return;
-    skip.isStored = true;
-    skip.isConfirmed ||= receiver === skip.writer && state.writeId === skip.writeId;
+    if (state === undefined) return;
+    const { loss, writeId } = state;
+    if (!this.#stored.has(writeId)) {
+      const earlier = this.#current;
+      const isNew = loss !== undefined && !isDeepStrictEqual(loss, earlier);
+      this.#stored.set(writeId, isNew ? { loss, earlier, wasInHealth: false, isConfirmed: false } : null);
+      this.#current = loss;
+    }
+    const stored = this.#stored.get(writeId);
+    if (stored) stored.isConfirmed ||= receiver === this.#writers.get(writeId);
   }
-}
-
-/** A failure that joins a skip can set `clearedFromMs` to the time of its run. */
-function hasSkip(state: State | undefined): state is State & { readonly loss: Loss } {
-  const { loss, run } = state ?? {};
-  return loss?.cause === 'skipped' || (loss?.cause === 'mixed' && loss.clearedFromMs !== run?.scheduledAtMs);
 }
 
 function lists(loss: Loss | undefined, tick: number): boolean {
