@@ -17,6 +17,15 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
     return { DATABASE_URL: postgres.url };
   }
 
+  /** Creates the table of due-rows.mjs, in which alice is due, and then runs `sql`. */
+  async function withSubscriptions(sql = '') {
+    const env = await emptyDatabase();
+    const pool = new pg.Pool({ connectionString: env.DATABASE_URL });
+    onTestFinished(() => pool.end());
+    await pool.query(readDocument('examples/recipes/due-rows.sql').text + sql);
+    return { env, pool };
+  }
+
   test('the admin route starts a manual run, and answers a request too many with an error', async ({
     expect,
   }) => {
@@ -82,8 +91,7 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
   test("a user's schedule is due once in the hour that daylight saving repeats", async ({ expect }) => {
     await using workspace = await Workspace.create();
     const row = JSON.stringify({ id: 'bob', cron: '30 2,14 * * *', time_zone: 'Europe/Berlin' });
-    const call = `pool.query = (_, [next]) => console.log('next', next.toISOString());
-      await send(${row}, new Date('2027-10-31T02:30+02:00'));`;
+    const call = `console.log('next', (await send(${row}, new Date('2027-10-31T02:30+02:00'))).toISOString());`;
     const file = workspace.add({ ...dueRows, code: dueRows.code.replace('const record', `${call} $&`) });
     const [, next] = await workspace.run([file], await emptyDatabase()).says(/^next (.+)\n/m);
     expect(next).toBe('2027-10-31T13:30:00.000Z');
@@ -91,11 +99,9 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
 
   test('a due row is sent once, beside a row that fails and one that is not due', async ({ expect }) => {
     await using workspace = await Workspace.create();
-    const env = await emptyDatabase();
-    const pool = new pg.Pool({ connectionString: env.DATABASE_URL });
-    onTestFinished(() => pool.end());
-    await pool.query(`${readDocument('examples/recipes/due-rows.sql').text}
-      INSERT INTO subscriptions VALUES ('bob', 'often', 'UTC', now()), ('carol', '* * * * *', 'UTC', NULL)`);
+    const { env, pool } = await withSubscriptions(
+      "INSERT INTO subscriptions VALUES ('bob', 'often', 'UTC', now()), ('carol', '* * * * *', 'UTC', NULL)",
+    );
     const run = workspace.run([workspace.add(dueRows)], env);
     await run.says(/JOB_FAILED.*bob: /);
 
@@ -106,6 +112,34 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
       SELECT to_char(due AT TIME ZONE time_zone, 'Dy HH24:MI') AS next FROM subscriptions
       WHERE id = 'alice' AND due > now()`);
     expect(rows).toEqual([{ next: 'Mon 08:00' }]);
+  });
+
+  test('no further row is sent while a sent row cannot be marked', async ({ expect }) => {
+    await using workspace = await Workspace.create();
+    const { env, pool } = await withSubscriptions(`
+      INSERT INTO subscriptions VALUES ('bob', '@yearly', 'UTC', now());
+      ALTER TABLE subscriptions ADD CONSTRAINT refuses_writes CHECK (false) NOT VALID`);
+    const run = workspace.run([workspace.add(dueRows)], env);
+    await run.says(/JOB_FAILED.*refuses_writes/);
+
+    await pool.query('ALTER TABLE subscriptions DROP CONSTRAINT refuses_writes');
+    const isMarked = async () =>
+      (await pool.query('SELECT FROM subscriptions WHERE due > now()')).rowCount === 2;
+    await until(isMarked, () => run.output);
+    await run.says(/report to bob/);
+    expect(run.stdout.match(/report to bob/g)).toHaveLength(1);
+  });
+
+  test("a row's error keeps its cause, and shows no argument of a command", async ({ expect }) => {
+    await using workspace = await Workspace.create();
+    const { env } = await withSubscriptions();
+    const fails = `const { execSync } = await import('node:child_process');
+      try { execSync('false --key hunter2'); } catch (cause) { throw new Error('no mail', { cause }); }`;
+    const code = dueRows.code.replace("console.log('sending", `${fails} $&`);
+    const run = workspace.run([workspace.add({ ...dueRows, code })], env);
+    const [failure] = await run.says(/JOB_FAILED.*\n/);
+    expect(failure).toContain('alice: no mail: Command failed: false ***');
+    expect(run.output).not.toContain('hunter2');
   });
 
   test('the run at startup does not wait for the interval', async ({ expect }) => {
